@@ -77,6 +77,17 @@ COMMENT ON TYPE alkstore.fired_schedule IS 'A job that a schedule enqueued, as r
 - `queue`, `job_id`: the job that was enqueued.
 - `boundary`: the scheduled time of the run, which is also the job''s `run_at` unless the job replaces an earlier one.';
 
+CREATE TYPE alkstore.parent_job AS (
+	parent_queue text,
+	parent_id bigint,
+	state text
+);
+
+COMMENT ON TYPE alkstore.parent_job IS 'The result of `get_parent`.
+
+- `parent_queue`, `parent_id`: the parent, as `add_children` expects it.
+- `state`: `waiting`, `started`, `cancelling` or `dead`, as in `batches`. Only a `waiting` parent accepts children.';
+
 CREATE TYPE alkstore.settled_job AS (
 	job_id bigint,
 	attempt bigint,
@@ -321,7 +332,8 @@ BEGIN
   -- Without the lower bound, the search would walk back over the index entries of all jobs deleted since the last vacuum.
   highest := greatest(
     (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
-    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn));
+    (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn),
+    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 
@@ -552,6 +564,52 @@ BEGIN
     RETURN true;
   END IF;
   RETURN alkstore._end_keyed(_cancel.queue, _cancel.job_id, NULL, NULL);
+END $$;
+
+CREATE FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  ids bigint[];
+  keyed bigint[];
+  blocked bigint[];
+  claims record;
+  keep_s bigint;
+BEGIN
+  SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.has_key) INTO ids, keyed
+  FROM (
+    SELECT j.id, coalesce(j.unique_key, j.serial_key) IS NOT NULL AS has_key FROM alkstore._job j
+    WHERE j.id = ANY (job_ids) AND (parents OR j.gated IS NULL)
+    LIMIT n
+    FOR UPDATE SKIP LOCKED) l;
+  IF ids IS NULL THEN
+    RETURN 0::bigint;
+  END IF;
+  blocked := alkstore._lock_tracked(ids, true);
+  IF keyed IS NOT NULL THEN
+    blocked := blocked || alkstore._lock_keyed(keyed);
+  END IF;
+  ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
+  FOR claims IN
+    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot) AS has_slot FROM alkstore._job j
+    WHERE j.id = ANY (ids) AND j.claim_expires_at IS NOT NULL
+    GROUP BY j.queue
+  LOOP
+    keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(claims.queue) END;
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
+    END IF;
+    IF claims.has_slot THEN
+      PERFORM alkstore._wake(claims.queue);
+    END IF;
+  END LOOP;
+  DELETE FROM alkstore._job j WHERE j.id = ANY (ids);
+  PERFORM alkstore._end_tracked(ids, 'cancelled');
+  IF keyed IS NOT NULL THEN
+    PERFORM alkstore._leave(ids);
+  END IF;
+  RETURN cardinality(ids)::bigint;
 END $$;
 
 CREATE TABLE alkstore._schedule_state (
@@ -822,10 +880,12 @@ BEGIN
     FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
     -- The locked jobs cannot start yet. Clear their unique_key, or a series of overlapping enqueues could delay them forever.
+    -- A parent that could not start anyway keeps its key.
+    parents := alkstore._waiting_parents(ARRAY(SELECT unnest(picked) EXCEPT SELECT unnest(free)));
     UPDATE alkstore._keyed_job k SET unique_key = NULL
     WHERE k.job_id = ANY (ARRAY(
       SELECT o.job_id FROM alkstore._keyed_job o
-      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.unique_key IS NOT NULL
+      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND o.unique_key IS NOT NULL
       FOR UPDATE SKIP LOCKED));
     picked := NULL;
     passed := '{}';
@@ -1137,6 +1197,55 @@ FROM (
 WHERE s.drawn < s.highest
 $_$;
 
+CREATE FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ids bigint[];
+  nested bigint;
+  is_live boolean;
+BEGIN
+  done := false;
+  -- The spare candidates take the place of locked jobs.
+  ids := ARRAY(
+    SELECT c.job_id FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT job_budget + 100);
+  IF ids <> '{}' THEN
+    job_budget := job_budget - alkstore._cancel_unlocked(ids, job_budget, false);
+  END IF;
+  IF is_blocked THEN
+    RETURN;
+  ELSIF alkstore._has_live_child(parent) THEN
+    -- The walk cannot find a nested batch that was being created during an upgrade; see _open_batch.
+    FOR nested IN
+      SELECT j.id FROM alkstore._job j
+      WHERE j.id = ANY (ids) AND j.gated AND (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = j.id) IS DISTINCT FROM parent
+      FOR UPDATE SKIP LOCKED
+    LOOP
+      PERFORM alkstore._open_batch(nested);
+      UPDATE alkstore._batch b SET parent_id = parent WHERE b.job_id = nested;
+    END LOOP;
+    RETURN;
+  END IF;
+  -- A transaction that is still adding or reviving a child holds these locks. One may also have committed since the check above.
+  PERFORM FROM alkstore._job j WHERE j.id = parent FOR UPDATE SKIP LOCKED;
+  is_live := FOUND;
+  PERFORM FROM alkstore._batch b
+  WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
+  FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND OR alkstore._has_live_child(parent) THEN
+    RETURN;
+  ELSIF NOT is_live THEN
+    UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = parent;
+    done := true;
+  ELSIF job_budget > 0 THEN
+    row_budget := row_budget - alkstore._purge_batch(parent, row_budget);
+    IF row_budget > 0 THEN
+      done := alkstore._cancel_unlocked(ARRAY[parent], 1, true) = 1;
+      job_budget := job_budget - done::int;
+    END IF;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
@@ -1172,6 +1281,7 @@ CREATE FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) RETURNS voi
     SET jit TO 'off'
     AS $$
 DECLARE
+  wanted bigint[];
   parents bigint[];
   watchers bigint[];
   queues text[] := '{}'::text[];
@@ -1179,12 +1289,16 @@ DECLARE
 BEGIN
   IF ending <> 'done' THEN
     -- These rows stay, so a cancel of the parent must not skip them. This lock makes it wait. Claims skip the parent meanwhile.
+    wanted := ARRAY(
+      SELECT DISTINCT o.parent_id
+      FROM (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled') OFFSET 0) o);
     SELECT coalesce(array_agg(l.id), '{}'), coalesce(array_agg(DISTINCT l.queue), '{}') INTO parents, queues
-    FROM (
-      SELECT p.id, p.queue FROM alkstore._job p
-      WHERE p.id = ANY (ARRAY(
-        SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')))
-      FOR KEY SHARE) l;
+    FROM (SELECT p.id, p.queue FROM alkstore._job p WHERE p.id = ANY (wanted) FOR KEY SHARE) l;
+    IF cardinality(parents) < cardinality(wanted) THEN  -- the others are dead or gone
+      wanted := ARRAY(SELECT unnest(wanted) EXCEPT SELECT unnest(parents));
+      wanted := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (wanted) FOR KEY SHARE);
+      parents := parents || wanted;
+    END IF;
     WITH ended AS (
       UPDATE alkstore._child c SET outcome = ending
       WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled') AND array_position(parents, c.parent_id) IS NOT NULL
@@ -1200,7 +1314,9 @@ BEGIN
   SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
   IF watchers IS NOT NULL THEN
     WITH readied AS (
-      UPDATE alkstore._job j SET ready = true, due_at = '-infinity' WHERE j.id = ANY (watchers) AND j.ready IS NULL RETURNING j.queue
+      UPDATE alkstore._job j SET ready = true, due_at = '-infinity'
+      WHERE j.id = ANY (watchers) AND j.ready IS NULL AND (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = j.id) IS NULL
+      RETURNING j.queue
     )
     SELECT queues || array_agg(DISTINCT r.queue) INTO queues FROM readied r;
   END IF;
@@ -1208,7 +1324,13 @@ BEGIN
     name := alkstore._wake(name);
   END LOOP;
   IF ending <> 'dead' THEN
-    PERFORM alkstore._forget_children(job_ids);
+    parents := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids));
+    IF parents <> '{}' THEN
+      IF alkstore._has_settings() THEN
+        PERFORM alkstore._record_batches(parents, ending);
+      END IF;
+      PERFORM alkstore._forget_children(parents);
+    END IF;
   END IF;
 END $$;
 
@@ -1333,6 +1455,11 @@ CREATE FUNCTION alkstore._forget_children(parent_ids bigint[]) RETURNS void
     SET jit TO 'off'
     AS $$
 BEGIN
+  DELETE FROM alkstore._batch b WHERE b.job_id = ANY (parent_ids);
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
+  DELETE FROM alkstore._batch_tally t WHERE t.parent_id = ANY (parent_ids);
   DELETE FROM alkstore._child c
   WHERE c.job_id = ANY (ARRAY(
     SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = ANY (parent_ids) ORDER BY l.parent_id FOR UPDATE SKIP LOCKED));
@@ -1378,7 +1505,8 @@ BEGIN
       CASE a.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(a.grantee) END AS grantee
     FROM (VALUES
       ('child_jobs', '{_child}'::text[]), ('job_history', '{_attempt}'), ('dead_jobs', '{_dead_job}'), ('_postponed_parents', '{_job}'),
-      ('jobs', '{_job,_dead_job,_keyed_job,_child}'), ('queue_stats', '{_job,_dead_job,_child,_paused_queue}'),
+      ('jobs', '{_job,_dead_job,_keyed_job,_child,_batch}'), ('queue_stats', '{_job,_dead_job,_child,_batch,_paused_queue}'),
+      ('batches', '{_job,_child,_batch,_batch_tally,_ended_batch}'),
       ('limit_usage', '{_job,_queue_limit,_paused_queue}'), ('_held_queues', '{_activity}')) r (name, tables)
     JOIN pg_catalog.pg_class v ON v.relname = r.name
     JOIN pg_catalog.pg_proc p ON p.pronamespace = v.relnamespace AND p.proname = '_begin'
@@ -1404,6 +1532,14 @@ BEGIN
     false);
 END $$;
 
+CREATE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  PERFORM FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
+  RETURN FOUND;
+END $$;
+
 CREATE FUNCTION alkstore._has_settings() RETURNS boolean
     LANGUAGE sql
     AS $$ SELECT pg_relation_size('alkstore._queue_setting'::regclass, 'main') > 0 $$;
@@ -1425,23 +1561,43 @@ CREATE FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timestamp wit
     AS $$
 DECLARE
   parent bigint;
+  is_marked boolean;
+  has_started boolean;
+  is_locked boolean;
+  parks boolean;
   next_check timestamptz := moment + interval '1 s';
   held bigint[] := '{}'::bigint[];
 BEGIN
   FOREACH parent IN ARRAY parent_ids LOOP
-    UPDATE alkstore._child c SET watched = true
-    WHERE c.job_id = (
-      SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live'
-      ORDER BY -l.job_id
-      LIMIT 1
-      FOR UPDATE SKIP LOCKED);
-    IF FOUND THEN
+    SELECT b.marked_at IS NOT NULL, b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = parent)
+    INTO is_marked, has_started
+    FROM alkstore._batch b WHERE b.job_id = parent
+    FOR UPDATE SKIP LOCKED;
+    is_locked := false;
+    IF NOT FOUND THEN
+      PERFORM FROM alkstore._batch b WHERE b.job_id = parent;
+      is_locked := FOUND;  -- by a transaction that revived or ended a child while the parent was dead
+      IF NOT is_locked THEN
+        PERFORM alkstore._open_batch(parent);
+      END IF;
+    END IF;
+    parks := is_marked IS TRUE;
+    IF NOT (parks OR is_locked) THEN
+      CONTINUE WHEN has_started;
+      UPDATE alkstore._child c SET watched = true
+      WHERE c.job_id = (
+        SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live'
+        ORDER BY -l.job_id
+        LIMIT 1
+        FOR UPDATE SKIP LOCKED);
+      parks := FOUND;
+    END IF;
+    IF parks THEN
       -- With a due_at that has passed, _pick_merged would select the parent again if it was among the due jobs.
       UPDATE alkstore._job j SET ready = NULL, due_at = 'infinity' WHERE j.id = parent;
     ELSE
       -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
-      PERFORM FROM alkstore._child l WHERE l.parent_id = parent AND l.outcome = 'live' ORDER BY -l.job_id LIMIT 1;
-      CONTINUE WHEN NOT FOUND;
+      CONTINUE WHEN NOT (is_locked OR alkstore._has_live_child(parent));
       UPDATE alkstore._job j SET ready = false, due_at = next_check WHERE j.id = parent;
     END IF;
     held := held || parent;
@@ -1578,6 +1734,24 @@ CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
 
+CREATE FUNCTION alkstore._lock_keyed(job_ids bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT k.job_id
+    FROM (
+      SELECT o.job_id, CASE WHEN o.turn < 2 THEN (
+        SELECT b.job_id FROM alkstore._keyed_job b
+        WHERE b.queue = o.queue AND b.serial_key = o.serial_key AND b.turn = 2 AND b.job_id <> ALL (job_ids)
+        ORDER BY b.job_id
+        LIMIT 1) END AS next_id
+      FROM alkstore._keyed_job o WHERE o.job_id = ANY (job_ids)
+      OFFSET 0) k
+    WHERE (SELECT l.job_id FROM alkstore._keyed_job l WHERE l.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
+      OR k.next_id IS NOT NULL AND (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL);
+END $$;
+
 CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) RETURNS record
     LANGUAGE plpgsql
     AS $$
@@ -1658,7 +1832,9 @@ BEGIN
     WHERE c.outcome = 'live' AND (
       SELECT CASE
         WHEN NOT (l.watched OR fails) THEN true
-        WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL THEN true
+        WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL THEN CASE
+          WHEN (SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = l.parent_id) IS NULL THEN true
+          ELSE (SELECT true FROM alkstore._batch b WHERE b.job_id = l.parent_id FOR KEY SHARE SKIP LOCKED) END
         WHEN l.watched THEN (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR NO KEY UPDATE SKIP LOCKED)
         ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED)
       END
@@ -1684,6 +1860,31 @@ BEGIN
   RETURN CASE WHEN catch_up = 'merge' AND waiting >= 2 THEN NULL ELSE live END;
 END $$;
 
+CREATE FUNCTION alkstore._mark_batch(parent bigint, may_mark boolean) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  is_live boolean;
+  is_marked boolean;
+BEGIN
+  PERFORM FROM alkstore._job j WHERE j.id = parent FOR KEY SHARE SKIP LOCKED;
+  is_live := FOUND;
+  SELECT b.marked_at IS NOT NULL INTO is_marked FROM alkstore._batch b
+  WHERE b.job_id = parent AND (is_live OR (SELECT j.id FROM alkstore._job j WHERE j.id = parent) IS NULL)
+  FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT is_marked AND may_mark THEN
+    UPDATE alkstore._batch b SET marked_at = moment, resume_in = NULL, resume_phase = 'checking' WHERE b.job_id = parent;
+    -- This spares claims the check. They park a parent that is skipped here, or that becomes ready again.
+    UPDATE alkstore._job j SET gated = true, ready = NULL, due_at = 'infinity'
+    WHERE j.id = (
+      SELECT l.id FROM alkstore._job l WHERE l.id = parent AND l.ready IS NOT NULL AND l.claim_expires_at IS NULL
+      FOR NO KEY UPDATE SKIP LOCKED);
+    RETURN true;
+  END IF;
+  RETURN is_marked IS TRUE;
+END $$;
+
 CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
     LANGUAGE sql STABLE
     AS $$ SELECT hashtext('alkstore._place'::regclass::oid || ' ' || stream) $$;
@@ -1703,8 +1904,10 @@ BEGIN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
-    PERFORM FROM alkstore._child c WHERE c.parent_id = _move_to.job_id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
-    IF FOUND THEN
+    PERFORM FROM alkstore._job j
+    WHERE j.id = _move_to.job_id AND j.gated
+      AND j.attempts = coalesce((SELECT b.earlier_attempts FROM alkstore._batch b WHERE b.job_id = j.id), 0);
+    IF FOUND AND alkstore._has_live_child(job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job that waits for children cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';
     END IF;
@@ -1753,6 +1956,20 @@ END $$;
 CREATE FUNCTION alkstore._now() RETURNS timestamp with time zone
     LANGUAGE sql
     AS $$ SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp()) $$;
+
+CREATE FUNCTION alkstore._open_batch(job_id bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  job record;
+BEGIN
+  SELECT j.queue, j.created_at, (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = _open_batch.job_id) AS parent_id,
+    (SELECT count(*) FROM alkstore._child c WHERE c.parent_id = _open_batch.job_id) AS added
+  INTO job FROM alkstore._job j WHERE j.id = _open_batch.job_id;
+  INSERT INTO alkstore._batch (job_id, created_at, earlier_attempts, added, queue, parent_id)
+  VALUES (_open_batch.job_id, job.created_at, 0, job.added, job.queue, job.parent_id)
+  ON CONFLICT DO NOTHING;
+END $$;
 
 CREATE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamp with time zone
     LANGUAGE plpgsql STABLE
@@ -2126,6 +2343,36 @@ BEGIN
   RETURN alkstore._wake('__alkstore_stream_' || stream);
 END $$;
 
+CREATE FUNCTION alkstore._purge_batch(parent bigint, n bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  children bigint;
+  dead bigint;
+  tallies bigint;
+  tallied bigint;
+BEGIN
+  WITH purged AS (
+    DELETE FROM alkstore._child c
+    WHERE c.job_id = ANY (ARRAY(
+      SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent ORDER BY l.outcome, -l.job_id LIMIT n FOR UPDATE SKIP LOCKED))
+    RETURNING c.outcome
+  )
+  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead') INTO children, dead FROM purged p;
+  WITH purged AS (
+    DELETE FROM alkstore._batch_tally t
+    WHERE t.parent_id = parent AND t.first_id <= (
+      SELECT max(f.first_id)
+      FROM (SELECT l.first_id FROM alkstore._batch_tally l WHERE l.parent_id = parent ORDER BY l.first_id LIMIT n - children) f)
+    RETURNING t.added
+  )
+  SELECT count(*), coalesce(sum(p.added), 0)::bigint INTO tallies, tallied FROM purged p;
+  UPDATE alkstore._batch b
+  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + children - dead
+  WHERE b.job_id = parent;
+  RETURN children + tallies;
+END $$;
+
 CREATE FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2194,6 +2441,26 @@ BEGIN
   RETURN true;
 END $$;
 
+CREATE FUNCTION alkstore._record_batches(parent_ids bigint[], ending text) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  parent record;
+  kept_until timestamptz;
+  batch record;
+BEGIN
+  FOR parent IN SELECT b.job_id, b.queue FROM alkstore._batch b WHERE b.job_id = ANY (parent_ids) LOOP
+    kept_until := moment + make_interval(secs => alkstore._history_s(parent.queue));
+    CONTINUE WHEN kept_until IS NULL;
+    SELECT * INTO batch FROM alkstore.batches b WHERE b.job_id = parent.job_id;
+    -- An ID can repeat if the sequence was behind (core/sequences.sql). That must not keep the job from ending.
+    INSERT INTO alkstore._ended_batch (job_id, total, remaining, dead, cancelled, created_at, ended_at, prune_at, queue, state)
+    VALUES (batch.job_id, batch.total, batch.remaining, batch.dead, batch.cancelled, batch.created_at, moment, kept_until, batch.queue, ending)
+    ON CONFLICT DO NOTHING;
+  END LOOP;
+END $$;
+
 CREATE FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2242,6 +2509,28 @@ BEGIN
   WHERE k.job_id = started AND (SELECT j.attempts = j.released FROM alkstore._job j WHERE j.id = started);
   INSERT INTO alkstore._keyed_job (job_id, queue, serial_key, turn)
   VALUES (_rejoin.job_id, _rejoin.queue, _rejoin.serial_key, 1);
+END $$;
+
+CREATE FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  parent bigint := (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = revived);
+  parent_queue text;
+BEGIN
+  IF parent IS NOT NULL THEN
+    SELECT j.queue INTO parent_queue FROM alkstore._job j WHERE j.id = parent FOR KEY SHARE;
+    PERFORM FROM alkstore._batch b WHERE b.job_id = parent FOR KEY SHARE;
+    UPDATE alkstore._child c SET outcome = 'live', watched = false WHERE c.job_id = revived;
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revived;
+    IF parent_queue IS NOT NULL THEN
+      PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
+    END IF;
+  END IF;
+  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
+  IF FOUND THEN
+    UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamp with time zone) RETURNS boolean
@@ -2403,12 +2692,12 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     AS $$
   SELECT array_agg(name)
   FROM (VALUES
-    ('producer', '{enqueue,enqueue_batch,replace_job,add_children,child_jobs,
+    ('producer', '{enqueue,enqueue_batch,replace_job,add_children,child_jobs,get_batch,get_parent,
       outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
       active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
-      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now}'),
+      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
@@ -2417,8 +2706,8 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
-      _postponed_parents,queue_totals,tenant_stats,schedule_status}'),
-    ('operator', '{cancel,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
+      _postponed_parents,queue_totals,tenant_stats,schedule_status,batches,get_batch}'),
+    ('operator', '{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
@@ -2768,18 +3057,7 @@ BEGIN
     ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(related)));
   END IF;
   IF keyed IS NOT NULL THEN
-    -- _leave (keys.sql) unblocks the next remaining job of each key, which an uncommitted replace_job may have locked.
-    keyed := ARRAY(
-      SELECT k.job_id
-      FROM (
-        SELECT o.job_id, (
-          SELECT b.job_id FROM alkstore._keyed_job b
-          WHERE b.queue = o.queue AND b.serial_key = o.serial_key AND b.turn = 2 AND b.job_id <> ALL (keyed)
-          ORDER BY b.job_id
-          LIMIT 1) AS next_id
-        FROM alkstore._keyed_job o WHERE o.job_id = ANY (keyed)
-        OFFSET 0) k
-      WHERE k.next_id IS NOT NULL AND (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL);
+    keyed := alkstore._lock_keyed(keyed);
     ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(keyed)));
   END IF;
   expired := alkstore._bury(ids, 'expired', moment);
@@ -2789,6 +3067,12 @@ BEGIN
     ORDER BY p.prune_at
     LIMIT max_pruned
     FOR UPDATE SKIP LOCKED);
+  IF ids <> '{}' THEN
+    related := ARRAY(
+      SELECT b.job_id FROM (SELECT o.job_id FROM alkstore._batch o WHERE o.job_id = ANY (ids) OFFSET 0) b
+      WHERE (SELECT l.job_id FROM alkstore._batch l WHERE l.job_id = b.job_id FOR UPDATE SKIP LOCKED) IS NULL);
+    ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(related)));
+  END IF;
   pruned := cardinality(ids)::bigint;
   IF pruned > 0 THEN
     DELETE FROM alkstore._dead_job d WHERE d.id = ANY (ids);
@@ -2805,6 +3089,33 @@ BEGIN
     RETURNING 1
   )
   SELECT pruned + count(*) INTO pruned FROM forgotten;
+  ids := ARRAY(
+    SELECT p.job_id FROM alkstore._ended_batch p
+    WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
+    ORDER BY p.prune_at
+    LIMIT max_pruned - pruned
+    FOR UPDATE SKIP LOCKED);
+  IF ids <> '{}' THEN
+    DELETE FROM alkstore._ended_batch e WHERE e.job_id = ANY (ids);
+    pruned := pruned + cardinality(ids);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._tally_children(parent bigint, first_child bigint, children bigint) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  -- At a higher level, a row that has changed since the snapshot would cause a serialization failure.
+  IF current_setting('transaction_isolation') = 'read committed' THEN
+    UPDATE alkstore._batch_tally t SET added = t.added + children
+    WHERE t.parent_id = parent AND t.first_id = (
+      SELECT l.first_id FROM alkstore._batch_tally l WHERE l.parent_id = parent LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED);
+    IF FOUND THEN
+      RETURN;
+    END IF;
+  END IF;
+  INSERT INTO alkstore._batch_tally AS t (parent_id, first_id, added) VALUES (parent, first_child, children)
+  ON CONFLICT ON CONSTRAINT _batch_tally_pkey DO UPDATE SET added = t.added + excluded.added;
 END $$;
 
 CREATE FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) RETURNS SETOF alkstore.fired_schedule
@@ -2858,8 +3169,16 @@ BEGIN
       SELECT f.queue, f.prune_at FROM history e, LATERAL (
         SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
         ORDER BY a.queue, a.prune_at LIMIT 1) f
+    ), batch (name, due) AS (
+      (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
+       ORDER BY b.queue, b.prune_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.prune_at FROM batch e, LATERAL (
+        SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
+        ORDER BY b.queue, b.prune_at LIMIT 1) f
     )
-    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history) t WHERE t.due < moment ORDER BY 1);
+    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history UNION ALL TABLE batch) t
+    WHERE t.due < moment ORDER BY 1);
 END $$;
 
 CREATE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
@@ -2871,6 +3190,23 @@ BEGIN
   RETURN true;
 EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
   RETURN false;
+END $$;
+
+CREATE FUNCTION alkstore._waiting_parents(job_ids bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  parent bigint;
+  waiting bigint[] := '{}'::bigint[];
+BEGIN
+  FOR parent IN SELECT j.id FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.gated AND j.unique_key IS NOT NULL LOOP
+    IF NOT alkstore._has_live_child(parent) THEN
+      PERFORM FROM alkstore._batch b WHERE b.job_id = parent AND b.marked_at IS NULL FOR UPDATE SKIP LOCKED;
+      CONTINUE WHEN FOUND AND NOT alkstore._has_live_child(parent);  -- a child may have been committed just before the lock
+    END IF;
+    waiting := waiting || parent;
+  END LOOP;
+  RETURN waiting;
 END $$;
 
 CREATE FUNCTION alkstore._wake(queue text) RETURNS text
@@ -3167,9 +3503,13 @@ CREATE FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue tex
     AS $$
 DECLARE
   parent record;
+  batch record;
   ids bigint[];
   live bigint[];
+  nested bigint[];
   adopted bigint[];
+  repeated bigint[];
+  new_ids bigint[];
   wrong bigint;
   watched_id bigint;
 BEGIN
@@ -3186,10 +3526,14 @@ BEGIN
     WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0 AND j.gated IS NULL;
     watched_id := CASE WHEN FOUND THEN ids[cardinality(ids)] END;
   END IF;
-  SELECT j.run_at, j.serial_key, j.expires_at INTO parent FROM alkstore._job j
-  WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = 0
+  SELECT j.run_at, j.serial_key, j.expires_at, j.attempts, j.gated INTO parent FROM alkstore._job j
+  WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = j.released
   FOR KEY SHARE;
-  IF NOT FOUND THEN
+  SELECT b.queue, b.marked_at, b.earlier_attempts INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
+  IF batch.marked_at IS NOT NULL AND batch.queue = queue THEN
+    RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
+      USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
+  ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
     RETURN false;
   ELSIF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR parent.run_at > alkstore._now() THEN
     RAISE EXCEPTION 'invalid_option: a parent cannot have a serial_key, an expiry or a delay'
@@ -3198,8 +3542,14 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: a child must have a higher ID than its parent'
       USING ERRCODE = 'AK003', HINT = format('Enqueue the parent first. The child is job %s.', ids[1]);
   END IF;
+  IF batch.queue IS NOT NULL THEN
+    PERFORM FROM alkstore._batch b WHERE b.job_id = add_children.job_id FOR KEY SHARE;  -- for _waiting_parents
+  ELSIF parent.gated THEN
+    PERFORM alkstore._open_batch(job_id);
+  END IF;
 
-  live := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) AND j.queue = child_queue FOR NO KEY UPDATE);
+  SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.gated) INTO live, nested
+  FROM (SELECT j.id, j.gated FROM alkstore._job j WHERE j.id = ANY (ids) AND j.queue = child_queue FOR NO KEY UPDATE) l;
   IF cardinality(live) < cardinality(ids) THEN
     wrong := (SELECT unnest(ids) EXCEPT SELECT unnest(live) ORDER BY 1 LIMIT 1);
     RAISE EXCEPTION 'invalid_option: a child must be a pending or processing job of child_queue'
@@ -3208,8 +3558,10 @@ BEGIN
   -- Jobs that are already tracked are updated too. A transaction that ends one with an older snapshot would not see its row in _child,
   -- and the parent would wait forever. The update gives that transaction a serialization failure.
   UPDATE alkstore._job j SET tracked = true WHERE j.id = ANY (ids);
-  adopted := ARRAY(SELECT c.job_id FROM alkstore._child c WHERE c.job_id = ANY (ids) AND c.parent_id <> add_children.job_id);
-  IF adopted <> '{}' THEN
+  SELECT array_agg(c.job_id) FILTER (WHERE c.parent_id <> add_children.job_id), array_agg(c.job_id) FILTER (WHERE c.parent_id = add_children.job_id)
+  INTO adopted, repeated
+  FROM alkstore._child c WHERE c.job_id = ANY (ids);
+  IF adopted IS NOT NULL THEN
     wrong := (
       SELECT min(c.job_id) FROM alkstore._child c
       WHERE c.job_id = ANY (adopted) AND coalesce(
@@ -3223,6 +3575,16 @@ BEGIN
   INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
   SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
   ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
+  new_ids := ids;
+  IF repeated IS NOT NULL THEN
+    new_ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(repeated));
+  END IF;
+  IF new_ids <> '{}' THEN
+    PERFORM alkstore._tally_children(job_id, new_ids[1], cardinality(new_ids));
+  END IF;
+  IF nested IS NOT NULL THEN
+    UPDATE alkstore._batch b SET parent_id = add_children.job_id WHERE b.job_id = ANY (nested);
+  END IF;
   IF watched_id IS NULL THEN
     queue := alkstore._wake(queue);  -- claims skip the parent until this transaction ends
   END IF;
@@ -3236,8 +3598,9 @@ parent first, and create the batch in one transaction. A running child can add m
 - `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
   have no other parent.
 
-Returns true if the children were added, and false if the parent is missing or dead, or was ever claimed. In that case
-nothing changes. A parent cannot have a `serial_key`, an expiry or a future `run_at`.
+Returns true if the children were added, and false if the parent is missing or dead, or has been claimed. In that case
+nothing changes. A revived parent accepts children until its next claim. A parent cannot have a `serial_key`, an expiry
+or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
@@ -3263,6 +3626,126 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.cancel(''emails'', 1);';
+
+CREATE FUNCTION alkstore.cancel_batch(queue text, job_id bigint, n bigint DEFAULT 1000, OUT cancelled bigint, OUT done boolean) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  root bigint := job_id;
+  batch record;
+  is_parent boolean;
+  here bigint;  -- the batch that the walk is in
+  passed bigint;  -- the last of its nested batches that the walk has left; they are visited from the highest ID down
+  blocked bigint;  -- the deepest batch on the path in which this pass has left a nested batch unfinished
+  phase text;
+  was_marked boolean;
+  next_id bigint;
+  moves bigint;
+  row_budget bigint;
+  emptied record;
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
+  n := coalesce(alkstore._check_option('n', n, 0), 1000);
+  cancelled := 0::bigint;
+  done := false;
+  SELECT b.queue, b.marked_at INTO batch FROM alkstore._batch b WHERE b.job_id = root;
+  IF batch.queue IS DISTINCT FROM queue THEN
+    SELECT j.gated INTO is_parent FROM alkstore._job j WHERE j.id = root AND j.queue = cancel_batch.queue FOR UPDATE;
+    IF NOT FOUND THEN
+      done := true;
+      RETURN;
+    ELSIF is_parent IS NULL THEN
+      cancelled := alkstore._cancel_unlocked(ARRAY[root], n, false);
+      done := cancelled = 1;
+      RETURN;
+    END IF;
+    PERFORM alkstore._open_batch(root);
+  ELSIF batch.marked_at IS NULL THEN
+    PERFORM FROM alkstore._job j WHERE j.id = root FOR KEY SHARE;
+  END IF;
+  IF NOT alkstore._mark_batch(root, true) THEN
+    PERFORM FROM alkstore._batch b WHERE b.job_id = root;
+    done := NOT FOUND;
+    RETURN;
+  ELSIF n = 0 THEN
+    PERFORM FROM alkstore._batch b WHERE b.parent_id = root ORDER BY -b.job_id LIMIT 1;
+    emptied := alkstore._empty_batch(root, FOUND, 0, 0);  -- a dead parent may have nothing to cancel
+    done := emptied.done;
+    RETURN;
+  END IF;
+
+  SELECT b.resume_in, b.resume_after, b.resume_blocked, b.resume_phase INTO here, passed, blocked, phase
+  FROM alkstore._batch b WHERE b.job_id = root;
+  moves := 6 * n + 100;
+  row_budget := 50 * greatest(n, 1000);
+  WHILE moves > 0 LOOP
+    moves := moves - 1;
+    -- A pass starts at the root. It starts again if another call has deleted, revived or locked a batch on the path.
+    IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, false) THEN
+      here := root;
+      passed := NULL;
+      blocked := NULL;
+    END IF;
+    SELECT b.job_id, b.marked_at IS NOT NULL INTO next_id, was_marked FROM alkstore._batch b
+    WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
+    ORDER BY -b.job_id
+    LIMIT 1;
+    IF next_id IS NOT NULL THEN
+      IF alkstore._mark_batch(next_id, true) THEN
+        phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
+        here := next_id;
+        passed := NULL;
+      ELSE
+        passed := next_id;
+        blocked := here;
+      END IF;
+      CONTINUE;
+    END IF;
+    next_id := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = here);
+    IF phase = 'deleting' THEN
+      emptied := alkstore._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
+      cancelled := n - emptied.job_budget;
+      row_budget := emptied.row_budget;
+      IF NOT emptied.done THEN
+        EXIT WHEN cancelled = n OR row_budget = 0;
+        blocked := next_id;
+      ELSIF here = root THEN
+        done := true;
+        RETURN;
+      END IF;
+    END IF;
+    IF here = root THEN
+      here := NULL;
+      EXIT WHEN phase = 'deleting';
+      phase := CASE phase WHEN 'marking' THEN 'checking' ELSE 'deleting' END;
+    ELSE
+      passed := here;
+      here := next_id;
+    END IF;
+  END LOOP;
+  UPDATE alkstore._batch b SET resume_in = here, resume_after = passed, resume_blocked = blocked, resume_phase = phase
+  WHERE b.job_id = root;
+END $$;
+
+COMMENT ON FUNCTION alkstore.cancel_batch(queue text, job_id bigint, n bigint, OUT cancelled bigint, OUT done boolean) IS 'Cancels the job `job_id` of `queue` and its live children, including nested batches. Repeat the call, in a new
+transaction each time, until `done` is true. From the first call on, the parent cannot be claimed and `add_children`
+fails for it. A parent is deleted after its children, and dead jobs stay dead.
+
+- `n`: the maximum number of jobs to delete in this call. Default: 1000. With 0, the call only marks the batch.
+
+Returns the number of jobs that this call deleted as `cancelled`. It can be 0 before the batch is `done`, for example
+because jobs that other transactions have locked are left for the next call. If there is no such job, `done` is true.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.cancel_batch(''emails'', 1);';
 
 CREATE FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint DEFAULT NULL::bigint, done bigint DEFAULT NULL::bigint, retried bigint DEFAULT NULL::bigint, failed bigint DEFAULT NULL::bigint, waited bigint[] DEFAULT NULL::bigint[], took bigint[] DEFAULT NULL::bigint[]) RETURNS void
     LANGUAGE plpgsql SECURITY DEFINER
@@ -3803,6 +4286,140 @@ Errors: AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.fire_schedules();';
 
+CREATE TABLE alkstore._batch (
+    job_id bigint NOT NULL,
+    created_at timestamp with time zone NOT NULL,
+    earlier_attempts bigint NOT NULL,
+    added bigint NOT NULL,
+    purged_dead bigint DEFAULT 0 NOT NULL,
+    purged_cancelled bigint DEFAULT 0 NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    parent_id bigint,
+    marked_at timestamp with time zone,
+    resume_in bigint,
+    resume_after bigint,
+    resume_blocked bigint,
+    resume_phase text COLLATE pg_catalog."C"
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
+CREATE VIEW alkstore._batch_states AS
+ SELECT job_id,
+    queue,
+    created_at,
+    added,
+    purged_dead,
+    purged_cancelled,
+        CASE
+            WHEN (marked_at IS NOT NULL) THEN 'cancelling'::text
+            ELSE COALESCE(( SELECT
+                    CASE
+                        WHEN (attempts > earlier_attempts) THEN 'started'::text
+                        ELSE 'waiting'::text
+                    END AS "case"
+               FROM alkstore._job j
+              WHERE (id = job_id)), 'dead'::text)
+        END AS state
+   FROM alkstore._batch b;
+
+CREATE TABLE alkstore._batch_tally (
+    parent_id bigint NOT NULL,
+    first_id bigint NOT NULL,
+    added bigint NOT NULL
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
+CREATE TABLE alkstore._child (
+    job_id bigint NOT NULL,
+    parent_id bigint NOT NULL,
+    watched boolean NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    outcome text NOT NULL COLLATE pg_catalog."C"
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
+CREATE TABLE alkstore._ended_batch (
+    job_id bigint NOT NULL,
+    total bigint NOT NULL,
+    remaining bigint NOT NULL,
+    dead bigint NOT NULL,
+    cancelled bigint NOT NULL,
+    created_at timestamp with time zone NOT NULL,
+    ended_at timestamp with time zone NOT NULL,
+    prune_at timestamp with time zone NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    state text NOT NULL COLLATE pg_catalog."C"
+);
+
+CREATE VIEW alkstore.batches AS
+ SELECT job_id,
+    queue,
+    state,
+    total,
+    remaining,
+    (((total - remaining) - dead) - cancelled) AS succeeded,
+    dead,
+    cancelled,
+    created_at,
+    ended_at
+   FROM ( SELECT job_id,
+            queue,
+            state,
+            GREATEST((added + added), ((children + purged_dead) + purged_cancelled)) AS total,
+            remaining,
+            (dead + purged_dead) AS dead,
+            (((children - remaining) - dead) + purged_cancelled) AS cancelled,
+            created_at,
+            NULL::timestamp with time zone AS ended_at
+           FROM alkstore._batch_states b,
+            LATERAL ( SELECT (COALESCE(sum(added), (0)::numeric))::bigint AS added
+                   FROM alkstore._batch_tally l
+                  WHERE (parent_id = job_id)) t,
+            LATERAL ( SELECT count(*) AS children,
+                    count(*) FILTER (WHERE (outcome = 'live'::text)) AS remaining,
+                    count(*) FILTER (WHERE (outcome = 'dead'::text)) AS dead
+                   FROM alkstore._child l
+                  WHERE (parent_id = job_id)) c
+        UNION ALL
+         SELECT job_id,
+            queue,
+            state,
+            total,
+            remaining,
+            dead,
+            cancelled,
+            created_at,
+            ended_at
+           FROM alkstore._ended_batch e) a;
+
+COMMENT ON VIEW alkstore.batches IS 'Lists the jobs that were given children, and counts their direct children. If the parent''s queue has history, the
+final counts remain for `keep_s` after the parent is acked or cancelled; see `set_history`.
+
+- `job_id`, `queue`, `created_at`: the parent, and when it was enqueued.
+- `state`: `waiting` until the parent is claimed, and then `started`; `cancelling` during `cancel_batch`; `dead`; or,
+  with history, `done` or `cancelled`. A revived parent is `waiting` again.
+- `total`: the number of children, which is the sum of the next four columns.
+- `remaining`, `succeeded`, `dead`, `cancelled`: the children that are live, or were acked, dead-lettered or cancelled.
+- `ended_at`: when the parent was acked or cancelled, or NULL.
+
+Example:
+  SELECT job_id, state, succeeded, total FROM alkstore.batches WHERE queue = ''emails'';';
+
+CREATE FUNCTION alkstore.get_batch(queue text, job_id bigint) RETURNS SETOF alkstore.batches
+    LANGUAGE sql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+  -- OFFSET keeps the planner from choosing an index that starts with the queue.
+  SELECT * FROM (SELECT * FROM alkstore.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b WHERE b.queue = get_batch.queue
+$$;
+
+COMMENT ON FUNCTION alkstore.get_batch(queue text, job_id bigint) IS 'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none.
+
+Example:
+  SELECT state, succeeded, total FROM alkstore.get_batch(''emails'', 1);';
+
 CREATE TABLE alkstore._attempt (
     job_id bigint NOT NULL,
     attempt bigint NOT NULL,
@@ -3857,15 +4474,6 @@ COMMENT ON FUNCTION alkstore.get_history(queue text, job_id bigint) IS 'Returns 
 
 Example:
   SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';
-
-CREATE TABLE alkstore._child (
-    job_id bigint NOT NULL,
-    parent_id bigint NOT NULL,
-    watched boolean NOT NULL,
-    queue text NOT NULL COLLATE pg_catalog."C",
-    outcome text NOT NULL COLLATE pg_catalog."C"
-)
-WITH (autovacuum_vacuum_scale_factor='0.01');
 
 CREATE TABLE alkstore._dead_job (
     id bigint NOT NULL,
@@ -3951,17 +4559,21 @@ CREATE VIEW alkstore.jobs AS
     released,
         CASE
             WHEN ((ready IS NULL) AND ((serial_key IS NOT NULL) OR gated) AND ((expires_at < clock.now) IS NOT TRUE)) THEN 'waiting'::text
-            WHEN (gated AND (attempts = 0) AND (ready OR (run_at <= clock.now))) THEN
+            WHEN (gated AND ((claim_expires_at >= clock.now) IS NOT TRUE)) THEN
             CASE
                 WHEN (EXISTS ( SELECT 1
-                   FROM generate_series((1)::bigint, attempts) generate_series(generate_series)
+                   FROM generate_series((1)::bigint, (- attempts)) generate_series(generate_series)
                 UNION ALL
-                ( SELECT 1
-                   FROM alkstore._child c
-                  WHERE ((parent_id = id) AND (outcome = 'live'::text))
-                  ORDER BY (- job_id)
-                 LIMIT 1))) THEN 'waiting'::text
-                ELSE 'ready'::text
+                 SELECT 1
+                   FROM alkstore._batch b
+                  WHERE ((job_id = id) AND ((marked_at IS NOT NULL) OR ((earlier_attempts = attempts) AND ( SELECT true
+                           FROM alkstore._child c
+                          WHERE ((parent_id = id) AND (outcome = 'live'::text))
+                          ORDER BY (- job_id)
+                         LIMIT 1)))))) THEN 'waiting'::text
+                WHEN (claim_expires_at IS NOT NULL) THEN 'lapsed'::text
+                WHEN (ready OR (run_at <= clock.now)) THEN 'ready'::text
+                ELSE 'delayed'::text
             END
             WHEN ((expires_at < clock.now) OR (ready IS NULL)) THEN 'expired'::text
             WHEN ((claim_expires_at IS NULL) AND (due_at <= clock.now)) THEN 'ready'::text
@@ -4032,14 +4644,37 @@ acked, cancelled or deleted, or was never in that queue.
 Example:
   SELECT state, attempts, last_error FROM alkstore.get_job(''emails'', 1);';
 
+CREATE FUNCTION alkstore.get_parent(queue text, job_id bigint) RETURNS SETOF alkstore.parent_job
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  parent bigint := (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
+BEGIN
+  IF parent IS NOT NULL THEN
+    RETURN QUERY SELECT b.queue, b.job_id, b.state FROM alkstore._batch_states b WHERE b.job_id = parent;
+    IF NOT FOUND THEN  -- see _open_batch
+      RETURN QUERY SELECT j.queue, j.id, 'waiting' FROM alkstore._job j WHERE j.id = parent;
+    END IF;
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.get_parent(queue text, job_id bigint) IS 'Returns the parent of the job `job_id` of `queue`, so that a running child can add jobs to its own batch. Returns no
+row if the job is not a child or was acked, or if its parent has been deleted.
+
+Example:
+  SELECT parent_queue, parent_id, state FROM alkstore.get_parent(''emails'', 2);';
+
 CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
-COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `outbox_cancel`,
-`reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`, `unsubscribe`,
-`set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call this function.
+COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `cancel_batch`,
+`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`,
+`unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call
+this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
@@ -4050,8 +4685,8 @@ CREATE FUNCTION alkstore.grant_producer(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
 
 COMMENT ON FUNCTION alkstore.grant_producer(role text) IS 'Allows `role` to enqueue jobs and to publish events and messages. It grants `enqueue`, `enqueue_batch`,
-`replace_job`, `add_children`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit`, `version` and
-the view `child_jobs`. Only the owner of the schema can call this function.
+`replace_job`, `add_children`, `get_batch`, `get_parent`, `outbox_enqueue`, `publish`, `publish_batch`, `notify`,
+`payload_limit`, `version` and the view `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -4074,8 +4709,8 @@ CREATE FUNCTION alkstore.grant_viewer(role text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 
-COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Gives `role` read-only access to all views, including job payloads, and to `version`. Only the owner of the schema can
-call this function.
+COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Gives `role` read-only access to all views, including job payloads, and to `get_batch` and `version`. Only the owner of
+the schema can call this function.
 
 Example:
   SELECT alkstore.grant_viewer(''example_app'');';
@@ -4087,7 +4722,7 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
-`is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
@@ -4907,6 +5542,7 @@ CREATE FUNCTION alkstore.revive(queue text, job_id bigint) RETURNS boolean
 DECLARE
   moment timestamptz := alkstore._now();
   key text;
+  claims bigint;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   WITH risen AS (
@@ -4923,14 +5559,11 @@ BEGIN
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
     r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key, r.notice
   FROM risen r
-  RETURNING _job.serial_key INTO key;
+  RETURNING _job.serial_key, _job.attempts INTO key, claims;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  -- The ack of a parent must delete the rows of its children (children.sql). Citus refuses this subquery in the INSERT.
-  IF (SELECT true FROM alkstore._child c WHERE c.parent_id = revive.job_id ORDER BY c.outcome, -c.job_id LIMIT 1) THEN
-    UPDATE alkstore._job j SET tracked = true WHERE j.id = revive.job_id;
-  END IF;
+  PERFORM alkstore._rejoin_batches(job_id, claims);
   IF key IS NOT NULL THEN
     PERFORM alkstore._rejoin(revive.queue, key, revive.job_id);
   END IF;
@@ -4939,7 +5572,8 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION alkstore.revive(queue text, job_id bigint) IS 'Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all of its attempts
-again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
+again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`. A child
+rejoins its batch, and a parent waits for its live children again.
 
 Returns true if the job was revived, and false if the queue has no such dead job. It also returns false if another
 transaction is reviving or deleting the job.
@@ -5753,16 +6387,31 @@ CREATE VIEW alkstore._doctor_batches AS
             created_at,
             children,
             child_id
-           FROM (( SELECT parent_id,
+           FROM ((( SELECT parent_id,
                     count(*) AS children,
                     min(job_id) AS child_id
                    FROM alkstore._child l
                   WHERE (outcome = 'live'::text)
                   GROUP BY parent_id) c
-             JOIN alkstore._job p ON ((id = parent_id))),
+             JOIN alkstore._job p ON ((id = parent_id)))
+             JOIN alkstore._batch b ON (((job_id = id) AND (earlier_attempts = attempts) AND (marked_at IS NULL)))),
             ( SELECT alkstore._now() AS now) clock
           WHERE (created_at < (clock.now - '01:00:00'::interval))
-          ORDER BY (split_part(queue, '/tenant='::text, 1)), id) w;
+          ORDER BY (split_part(queue, '/tenant='::text, 1)), id) w
+UNION ALL
+ SELECT 'warning'::text AS severity,
+    'unfinished cancel'::text AS finding,
+    queue AS subject,
+    marked_at AS since,
+    format('cancelling: the batch of job %s is only partly cancelled'::text, job_id) AS detail,
+    (('SELECT * FROM %1$cancel_batch(%2$s, '::text || job_id) || ');  -- repeat until done'::text) AS remedy
+   FROM ( SELECT DISTINCT ON ((split_part(queue, '/tenant='::text, 1))) queue,
+            job_id,
+            marked_at
+           FROM alkstore._batch b,
+            ( SELECT alkstore._now() AS now) clock
+          WHERE (marked_at < (clock.now - '00:01:00'::interval))
+          ORDER BY (split_part(queue, '/tenant='::text, 1)), job_id) m;
 
 CREATE VIEW alkstore._doctor_claims AS
  WITH clock AS (
@@ -5854,7 +6503,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_child","_consumer","_dead_job","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","settled_job","stream_event"], "view" : ["_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_put_aside","_record_admitted","_record_attempts","_record_skips","_refuse_name","_rejoin","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_trigger","_unswept_tenants","_wait_for_turn","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_history","get_job","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_open_batch","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_record_admitted","_record_attempts","_record_batches","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_tally_children","_trigger","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_history","get_job","get_parent","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -7236,7 +7885,7 @@ CREATE VIEW alkstore._jobs_by_serial_key AS
 CREATE VIEW alkstore._postponed_parents AS
  SELECT queue
    FROM alkstore._job j
-  WHERE ((NOT ready) AND (due_at <= ( SELECT (alkstore._now() + '00:00:01'::interval))) AND gated AND (attempts = 0) AND (run_at < due_at));
+  WHERE ((NOT ready) AND (due_at <= ( SELECT (alkstore._now() + '00:00:01'::interval))) AND gated AND (claim_expires_at IS NULL) AND (run_at < due_at));
 
 CREATE TABLE alkstore._queue_setting (
     queue text NOT NULL COLLATE pg_catalog."C",
@@ -7271,7 +7920,7 @@ succeeded. The rows are deleted with the parent.
 
 - `parent_id`: the parent''s job ID.
 - `job_id`, `queue`: the child.
-- `outcome`: NULL while the parent waits for the child, and then `dead` or `cancelled`.
+- `outcome`: NULL while the child is live, also after a `revive`, and then `dead` or `cancelled`.
 
 Example:
   SELECT job_id, outcome FROM alkstore.child_jobs WHERE parent_id = 1;';
@@ -7369,7 +8018,7 @@ CREATE VIEW alkstore.doctor AS
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
                 CASE
-                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text])) THEN strpos(subject, '/tenant='::text)
+                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text, 'unfinished cancel'::text])) THEN strpos(subject, '/tenant='::text)
                     ELSE NULL::integer
                 END AS tenant_at,
                 CASE
@@ -7594,6 +8243,12 @@ ALTER TABLE ONLY alkstore._activity
 ALTER TABLE ONLY alkstore._attempt
     ADD CONSTRAINT _attempt_pkey PRIMARY KEY (job_id, attempt);
 
+ALTER TABLE ONLY alkstore._batch
+    ADD CONSTRAINT _batch_pkey PRIMARY KEY (job_id);
+
+ALTER TABLE ONLY alkstore._batch_tally
+    ADD CONSTRAINT _batch_tally_pkey PRIMARY KEY (parent_id, first_id);
+
 ALTER TABLE ONLY alkstore._child
     ADD CONSTRAINT _child_pkey PRIMARY KEY (job_id);
 
@@ -7602,6 +8257,9 @@ ALTER TABLE ONLY alkstore._consumer
 
 ALTER TABLE ONLY alkstore._dead_job
     ADD CONSTRAINT _dead_job_pkey PRIMARY KEY (id);
+
+ALTER TABLE ONLY alkstore._ended_batch
+    ADD CONSTRAINT _ended_batch_pkey PRIMARY KEY (job_id);
 
 ALTER TABLE ONLY alkstore._event
     ADD CONSTRAINT _event_pkey PRIMARY KEY (batch_id, "position");
@@ -7649,6 +8307,10 @@ CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, jo
 
 CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
 
+CREATE INDEX _batch_nested ON alkstore._batch USING btree (parent_id, ((- job_id))) WHERE (parent_id IS NOT NULL);
+
+CREATE INDEX _batch_queue ON alkstore._batch USING btree (queue);
+
 CREATE INDEX _child_parent ON alkstore._child USING btree (parent_id, outcome, ((- job_id)));
 
 CREATE INDEX _dead_job_died ON alkstore._dead_job USING btree (died_at, id) WHERE (attempts >= 0);
@@ -7656,6 +8318,8 @@ CREATE INDEX _dead_job_died ON alkstore._dead_job USING btree (died_at, id) WHER
 CREATE INDEX _dead_job_prune ON alkstore._dead_job USING btree (queue, prune_at) WHERE (prune_at IS NOT NULL);
 
 CREATE INDEX _dead_job_queue_died ON alkstore._dead_job USING btree (queue, died_at, id) WHERE (max_attempts >= 0);
+
+CREATE INDEX _ended_batch_prune ON alkstore._ended_batch USING btree (queue, prune_at);
 
 CREATE INDEX _job_due ON alkstore._job USING btree (queue, due_at) WHERE (NOT ready);
 
@@ -7686,6 +8350,8 @@ REVOKE ALL ON TYPE alkstore.claim_result FROM PUBLIC;
 REVOKE ALL ON TYPE alkstore.claimed_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.fired_schedule FROM PUBLIC;
+
+REVOKE ALL ON TYPE alkstore.parent_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.settled_job FROM PUBLIC;
 
@@ -7720,6 +8386,8 @@ REVOKE ALL ON FUNCTION alkstore._bury(ids bigint[], last_error text, moment time
 REVOKE ALL ON FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cancel(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cancel_unstarted(queue text, job_ids bigint[], state alkstore._schedule_state) FROM PUBLIC;
 
@@ -7761,6 +8429,8 @@ REVOKE ALL ON FUNCTION alkstore._doctor_jobs() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) FROM PUBLIC;
@@ -7780,6 +8450,8 @@ REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._grant_tables() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_backlog(queue text, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._has_live_child(parent bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
 
@@ -7801,6 +8473,8 @@ REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._lock_keyed(job_ids bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, fails boolean, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[]) FROM PUBLIC;
@@ -7808,6 +8482,8 @@ REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attem
 REVOKE ALL ON FUNCTION alkstore._lock_tracked(job_ids bigint[], fails boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._mark_batch(parent bigint, may_mark boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
@@ -7822,6 +8498,8 @@ REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._notify_if_always(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._now() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._open_batch(job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._opens_at(l alkstore._queue_limit) FROM PUBLIC;
 
@@ -7857,17 +8535,23 @@ REVOKE ALL ON FUNCTION alkstore._prune_receipts(moment timestamp with time zone)
 
 REVOKE ALL ON FUNCTION alkstore._publish(stream text, payloads json[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._purge_batch(parent bigint, n bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._record_batches(parent_ids bigint[], ending text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamp with time zone) FROM PUBLIC;
 
@@ -7909,11 +8593,15 @@ REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired
 
 REVOKE ALL ON FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned bigint, moment timestamp with time zone, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._tally_children(parent bigint, first_child bigint, children bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wait_for_turn(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._waiting_parents(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake(queue text) FROM PUBLIC;
 
@@ -7932,6 +8620,8 @@ REVOKE ALL ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint)
 REVOKE ALL ON FUNCTION alkstore.add_children(queue text, job_id bigint, child_queue text, child_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.cancel(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.cancel_batch(queue text, job_id bigint, n bigint, OUT cancelled bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) FROM PUBLIC;
 
@@ -7955,9 +8645,13 @@ REVOKE ALL ON FUNCTION alkstore.find_claims(queue text, instance text, request b
 
 REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text, n bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.get_batch(queue text, job_id bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.get_history(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_job(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.get_parent(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.grant_operator(role text) FROM PUBLIC;
 

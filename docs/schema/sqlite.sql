@@ -387,7 +387,11 @@ BEGIN
   INSERT INTO __alkstore_check_public_name(what, name)
   VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
   SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
-  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = 0);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the batch has been cancelled')
+  FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)));
   SELECT CASE
     WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
@@ -401,12 +405,35 @@ BEGIN
   END
   FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
 
-  INSERT INTO __alkstore_child(id, parent_id, queue) SELECT NEW.child_id, NEW.job_id, NEW.child_queue WHERE NEW.child_id IS NOT NULL
-  ON CONFLICT (id) DO UPDATE SET outcome = NULL WHERE outcome IS NOT NULL;
-  INSERT INTO __alkstore_key(id, queue)
-  SELECT id, queue FROM __alkstore_job_2 WHERE id IN (NEW.job_id, NEW.child_id) AND NEW.child_id IS NOT NULL
-  ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.job_id AND ready <> 2 AND NEW.child_id IS NOT NULL;
+  INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
+END;
+
+CREATE VIEW __alkstore_add_child(id, queue, parent_id, parent_queue) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_add_child_call INSTEAD OF INSERT ON __alkstore_add_child
+WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.id, NEW.parent_id, NEW.queue);
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.parent_id AND ready <> 2;
+  UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
+  UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
+  SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
+  FROM __alkstore_job_2 WHERE id = NEW.parent_id;
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
+END;
+
+CREATE VIEW __alkstore_rejoin_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_rejoin_batch_call INSTEAD OF INSERT ON __alkstore_rejoin_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2
+    AND attempts = (SELECT b.revived_attempts FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id);
 END;
 
 CREATE VIEW __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
@@ -414,21 +441,22 @@ CREATE VIEW __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
 WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
 BEGIN
-  UPDATE __alkstore_job_2 SET ready = 1
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
   WHERE id = (
     SELECT c.parent_id FROM __alkstore_child c
     WHERE c.id = NEW.id AND NOT EXISTS (
       SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
-      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id));
+      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id))
+    AND ready = 2 AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id) IS NULL;
   DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
   UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
 END;
 
 CREATE TRIGGER __alkstore_key_related AFTER DELETE ON __alkstore_key
-WHEN EXISTS (SELECT 1 FROM __alkstore_child)
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch)
 BEGIN
   INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
-  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = OLD.id;
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');
 END;
 
 CREATE VIEW __alkstore_forget_child(id) AS SELECT NULL WHERE 0;
@@ -439,6 +467,84 @@ BEGIN
 END;
 
 CREATE VIEW alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
+
+CREATE TABLE __alkstore_batch (
+  id               INTEGER PRIMARY KEY,
+  queue            TEXT NOT NULL,
+  parent_id        INTEGER,
+  created_at       INTEGER NOT NULL,
+  total            INTEGER NOT NULL,
+  revived_attempts INTEGER NOT NULL DEFAULT 0,
+  cancelled_at     INTEGER,
+  dead             INTEGER NOT NULL DEFAULT 0,
+  cancelled        INTEGER NOT NULL DEFAULT 0,
+  pass             INTEGER NOT NULL DEFAULT 1,
+  at_id            INTEGER,
+  after_id         INTEGER
+);
+
+CREATE INDEX __alkstore_batch_queue ON __alkstore_batch (queue);
+
+CREATE INDEX __alkstore_batch_nested ON __alkstore_batch (parent_id) WHERE parent_id IS NOT NULL;
+
+CREATE TABLE __alkstore_ended_batch (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT NOT NULL,
+  state      TEXT NOT NULL,
+  total      INTEGER NOT NULL,
+  remaining  INTEGER NOT NULL,
+  dead       INTEGER NOT NULL,
+  cancelled  INTEGER NOT NULL,
+  created_at INTEGER NOT NULL,
+  ended_at   INTEGER NOT NULL,
+  prune_at   INTEGER NOT NULL
+);
+
+CREATE INDEX __alkstore_ended_batch_prune ON __alkstore_ended_batch (queue, prune_at);
+
+CREATE VIEW __alkstore_batch_state(id, queue, state) AS
+SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
+  (SELECT iif(j.attempts > b.revived_attempts, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+FROM __alkstore_batch b;
+
+CREATE VIEW __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS
+SELECT
+  b.id, b.queue, b.created_at, b.total,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL),
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'dead') + b.dead,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'cancelled') + b.cancelled
+FROM __alkstore_batch b;
+
+CREATE VIEW __alkstore_end_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_delete_batch(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+CREATE VIEW __alkstore_delete_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_delete_batch_call INSTEAD OF INSERT ON __alkstore_delete_batch
+BEGIN
+  INSERT INTO __alkstore_ended_batch(id, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
+  SELECT id, queue, NEW.state, total, remaining, dead, cancelled, created_at, now, now + history_s
+  FROM (
+    SELECT b.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = b.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
+  WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
+  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+END;
+
+CREATE VIEW __alkstore_forget_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_batch_call INSTEAD OF INSERT ON __alkstore_forget_batch
+BEGIN
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
+END;
 
 CREATE TABLE __alkstore_notice (id INTEGER PRIMARY KEY);
 
@@ -712,7 +818,8 @@ CREATE VIEW __alkstore_move(id, ready, now) AS SELECT NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
 BEGIN
   INSERT INTO __alkstore_bury(id, last_error, died_at) VALUES (iif(NEW.ready IS NULL, NEW.id, NULL), 'max attempts exceeded', NEW.now);
-  UPDATE __alkstore_job_2 SET ready = NEW.ready WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET ready = iif(claim_expires_at IS NULL OR (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.ready, 2)
+  WHERE id = NEW.id;
 END;
 
 CREATE TABLE __alkstore_claimed (
@@ -1184,7 +1291,7 @@ BEGIN
     claim_expires_at = NULL,
     run_at = NEW.now + NEW.delay_s,
     retry_error = coalesce(NEW.error, retry_error),
-    ready = NEW.delay_s = 0,
+    ready = iif((SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.delay_s = 0, 2),
     due_at = iif(NEW.delay_s > 0, NEW.now + NEW.delay_s, 0)
   WHERE id = NEW.id;
 END;
@@ -1209,11 +1316,11 @@ BEGIN
     claimed_at = NULL,
     claim_expires_at = NULL,
     released = released + 1,
-    ready = 1,
+    ready = iif((SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, 1, 2),
     due_at = 0
   WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET
-    ready = 0,
+    ready = iif(ready = 2, 2, 0),
     (run_at, due_at) = (SELECT now + CAST(NEW.delay_s AS INTEGER), now + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_clock)
   WHERE id = NEW.id AND CAST(NEW.delay_s AS INTEGER) > 0;
 END;
@@ -1321,11 +1428,147 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.job_id, 'cancelled');
-  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.job_id, 'cancelled');
-  DELETE FROM __alkstore_key WHERE id = NEW.job_id;
-  DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
-  DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.job_id);
+END;
+
+CREATE VIEW __alkstore_cancel(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');
+  DELETE FROM __alkstore_key WHERE id = NEW.id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+END;
+
+CREATE TABLE __alkstore_cancelled (
+  id        INTEGER PRIMARY KEY CHECK (id = 1),
+  cancelled INTEGER NOT NULL,
+  done      INTEGER NOT NULL
+);
+
+CREATE VIEW alkstore_cancelled(cancelled, done) AS
+SELECT coalesce(max(cancelled), 0), coalesce(max(done), 1) FROM __alkstore_cancelled;
+
+CREATE VIEW alkstore_cancel_batch(queue, job_id, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_cancel_batch_check INSTEAD OF INSERT ON alkstore_cancel_batch
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 0 to 2147483647')
+  WHERE CAST(NEW.n AS INTEGER) IS NOT NEW.n OR CAST(NEW.n AS INTEGER) NOT BETWEEN 0 AND 2147483647;
+  INSERT INTO __alkstore_cancelled(id, cancelled, done)
+  SELECT 1, 0, s.done
+  FROM (
+    SELECT NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue) AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_batch
+      WHERE id = NEW.job_id AND +queue = NEW.queue
+        AND (cancelled_at IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.job_id))) AS done) s
+  WHERE (0, s.done) <> (SELECT cancelled, done FROM alkstore_cancelled)
+  ON CONFLICT (id) DO UPDATE SET cancelled = 0, done = excluded.done;
+  INSERT INTO __alkstore_cancel_batch(id, n)
+  SELECT CAST(NEW.job_id + 0 AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000) FROM alkstore_cancelled WHERE NOT done;
+END;
+
+CREATE VIEW __alkstore_cancellable(id) AS
+SELECT b.id FROM __alkstore_batch b
+WHERE EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+  OR EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL)
+  OR EXISTS (SELECT 1 FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = b.id);
+
+CREATE VIEW __alkstore_cancel_batch(id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_cancel_batch_call INSTEAD OF INSERT ON __alkstore_cancel_batch
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_batch_move(action, next_id)
+  SELECT 'cancel', NEW.id WHERE NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id);
+  INSERT INTO __alkstore_walk_batch(root_id, n)
+  SELECT NEW.id, NEW.n FROM (
+    WITH RECURSIVE moves(remaining) AS (
+      SELECT 4 * min(NEW.n, 100000, 1 + max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
+      FROM __alkstore_batch WHERE id = NEW.id
+      UNION ALL
+      SELECT remaining - 1 FROM moves WHERE remaining > 1)
+    SELECT 1 FROM moves);
+  UPDATE __alkstore_batch SET cancelled_at = NULL
+  WHERE id = NEW.id AND NOT EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.id);
+  UPDATE __alkstore_cancelled SET done = 1
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id)
+    AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL;
+END;
+
+CREATE VIEW __alkstore_mark_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_mark_batch_call INSTEAD OF INSERT ON __alkstore_mark_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id AND cancelled_at IS NULL)
+BEGIN
+  UPDATE __alkstore_batch SET cancelled_at = (SELECT now FROM __alkstore_clock), pass = 1, at_id = id, after_id = 0 WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET ready = 2 WHERE id = NEW.id AND (claim_expires_at IS NULL OR ready = 1);
+END;
+
+CREATE VIEW __alkstore_walk_batch(root_id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_walk_batch_call INSTEAD OF INSERT ON __alkstore_walk_batch
+WHEN (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.root_id) IS NOT NULL AND (SELECT cancelled FROM __alkstore_cancelled) < NEW.n
+BEGIN
+  UPDATE __alkstore_batch SET at_id = id, after_id = 0
+  WHERE id = NEW.root_id AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_batch.at_id) IS NULL;
+  INSERT INTO __alkstore_batch_move(action, root_id, at_id, next_id)
+  SELECT
+    CASE
+      WHEN w.next_id IS NOT NULL THEN iif(EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = w.next_id), 'enter', 'cancel')
+      WHEN w.pass = 1 THEN 'leave'
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = w.at_id) THEN 'unmark'
+      WHEN (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = w.at_id LIMIT 1 OFFSET 16) THEN 'trim'
+      ELSE 'finish'
+    END,
+    NEW.root_id, w.at_id, w.next_id
+  FROM (
+    SELECT r.pass, r.at_id, coalesce(
+      (SELECT id FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = r.at_id AND id > r.after_id ORDER BY id LIMIT 1),
+      iif(r.pass = 1, NULL, (
+        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id LIMIT 1))
+    ) AS next_id
+    FROM __alkstore_batch r WHERE r.id = NEW.root_id LIMIT 1 OFFSET 0) w;
+END;
+
+CREATE VIEW __alkstore_batch_move(action, root_id, at_id, next_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_batch_move_enter INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'enter'
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.next_id);
+  UPDATE __alkstore_batch SET at_id = NEW.next_id, after_id = 0 WHERE id = NEW.root_id;
+END;
+
+CREATE TRIGGER __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'cancel'
+BEGIN
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.next_id);
+  UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
+END;
+
+CREATE TRIGGER __alkstore_batch_move_trim INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'trim'
+BEGIN
+  UPDATE __alkstore_batch SET (dead, cancelled) = (
+    SELECT dead + sum(outcome = 'dead'), cancelled + sum(outcome = 'cancelled') FROM (
+      SELECT outcome FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16))
+  WHERE id = NEW.at_id;
+  INSERT INTO __alkstore_forget_child(id)
+  SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16;
+END;
+
+CREATE TRIGGER __alkstore_batch_move_leave INSTEAD OF INSERT ON __alkstore_batch_move
+WHEN NEW.action IN ('leave', 'unmark', 'finish')
+BEGIN
+  UPDATE __alkstore_batch SET pass = 2, after_id = 0 WHERE id = NEW.root_id AND NEW.at_id = NEW.root_id;
+  UPDATE __alkstore_batch SET at_id = (SELECT b.parent_id FROM __alkstore_batch b WHERE b.id = NEW.at_id), after_id = NEW.at_id
+  WHERE id = NEW.root_id AND NEW.at_id <> NEW.root_id;
+  UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.at_id AND NEW.action = 'unmark';
+  SELECT RAISE(IGNORE) WHERE NEW.action <> 'finish';
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.at_id);
+  UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;
 
 CREATE VIEW alkstore_reschedule(queue, job_id, delay_s, run_at, priority) AS
@@ -1352,7 +1595,9 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
   FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
-  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL AND NEW.run_at > NEW.now;
+  FROM __alkstore_batch
+  WHERE id = NEW.id AND NEW.run_at > NEW.now AND revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.id)
+    AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL);
   UPDATE __alkstore_job_2 SET
     run_at = NEW.run_at,
     ready = iif(ready = 2, 2, NEW.run_at <= NEW.now),
@@ -1421,7 +1666,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (
-      SELECT min(id) FROM __alkstore_key
+      SELECT min(id) FROM __alkstore_key INDEXED BY __alkstore_key_serial
       WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id))
     AND id > NEW.job_id AND ready < 2 AND attempts = released;
   INSERT INTO __alkstore_job_2 (
@@ -1431,13 +1676,19 @@ BEGIN
     id, queue, payload, priority, attempts, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
     dead_letter_retention_s, created_at, (SELECT now FROM __alkstore_clock), last_error,
     iif(changes() = 0 AND EXISTS (
-      SELECT 1 FROM __alkstore_key
+      SELECT 1 FROM __alkstore_key INDEXED BY __alkstore_key_serial
       WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id)), 2, 1),
     0
   FROM __alkstore_dead_job
   WHERE id = NEW.job_id;
   DELETE FROM __alkstore_dead_job WHERE id = NEW.job_id;
   UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
+  UPDATE __alkstore_batch SET cancelled_at = NULL, revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)
+  WHERE id = NEW.job_id;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = NEW.job_id
+    AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
 END;
 
 CREATE VIEW alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;
@@ -1498,12 +1749,28 @@ BEGIN
         WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
         UNION ALL
         SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
+        UNION ALL
+        SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
         WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
     LIMIT 1) s  -- the LIMIT keeps SQLite from copying the counts into the WHERE
   WHERE (s.expired, s.pruned) <> (SELECT expired, pruned FROM alkstore_swept)
   ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
 
-  -- The history gets the part of n that the dead jobs leave.
+  -- The attempts get the part of n that the dead jobs leave, and the batches get the rest.
+  INSERT INTO __alkstore_forget_batch(id)
+  SELECT id
+  FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
+  ORDER BY queue, prune_at
+  LIMIT (SELECT pruned FROM alkstore_swept) - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT (SELECT pruned FROM alkstore_swept)));
+
   INSERT INTO __alkstore_forget_attempt(id)
   SELECT rowid
   FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
@@ -1628,8 +1895,18 @@ SELECT e.json, (
     SELECT (
       SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
       WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM history prev WHERE prev.queue IS NOT NULL)
-  SELECT json_group_array(queue) FROM (SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history)
+    FROM history prev WHERE prev.queue IS NOT NULL),
+  batches(queue) AS (
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
+      WHERE t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
+    UNION ALL
+    SELECT (
+      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
+      WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
+    FROM batches prev WHERE prev.queue IS NOT NULL)
+  SELECT json_group_array(queue) FROM (
+    SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history UNION SELECT * FROM batches)
   WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, '/tenant='))
 FROM json_each e;
 
@@ -2608,6 +2885,21 @@ SELECT
   died_at, released, +condition, unique_key, serial_key
 FROM alkstore_dead_jobs;
 
+CREATE VIEW alkstore_batches(job_id, queue, state, total, remaining, succeeded, dead, cancelled, created_at, ended_at) AS
+SELECT
+  id, queue, +(SELECT s.state FROM __alkstore_batch_state s WHERE s.id = b.id), total, +remaining,
+  total - remaining - dead - cancelled, +dead, +cancelled, created_at, CAST(NULL AS INTEGER)
+FROM __alkstore_batch_counts b
+UNION ALL
+SELECT id, queue, +state, total, +remaining, total - remaining - dead - cancelled, +dead, +cancelled, created_at, ended_at
+FROM __alkstore_ended_batch;
+
+CREATE VIEW alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
+SELECT
+  c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
+  (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
+FROM __alkstore_child c;
+
 CREATE VIEW __alkstore_jobs_by_claim AS
 SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1;
@@ -2854,45 +3146,50 @@ CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
-    "__alkstore_activity", "__alkstore_attempt", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed",
-    "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
-    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
-    "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
-    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_swept",
-    "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_activity", "__alkstore_attempt", "__alkstore_batch", "__alkstore_cancelled", "__alkstore_child",
+    "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_ended_batch",
+    "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+    "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
+    "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+    "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
+    "__alkstore_worker", "alkstore_enqueue"],
   "index": [
-    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_child_parent",
-    "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_event_stream",
-    "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
-    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request",
-    "__alkstore_schedule_2_due"],
+    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_batch_nested",
+    "__alkstore_batch_queue", "__alkstore_child_parent", "__alkstore_dead_job_died", "__alkstore_dead_job_prune",
+    "__alkstore_dead_job_queue_died", "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_job_2_alone",
+    "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
+    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due"],
   "view": [
-    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_admit",
-    "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_check_calendar",
-    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval",
-    "__alkstore_check_keys", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
-    "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
-    "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim", "__alkstore_claim_fitting",
-    "__alkstore_claimable", "__alkstore_clock", "__alkstore_current_limits", "__alkstore_delete_receipt", "__alkstore_discard",
-    "__alkstore_doctor_schedules", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
-    "__alkstore_forget_attempt", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues",
-    "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
-    "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
-    "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-    "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_queues",
-    "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_refuse_payload",
-    "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_schedule", "__alkstore_schedule_clocks",
+    "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys", "__alkstore_add_receipt",
+    "__alkstore_admit", "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts", "__alkstore_batch_move",
+    "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch",
+    "__alkstore_cancellable", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+    "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_name",
+    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
+    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
+    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_current_limits",
+    "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_doctor_schedules",
+    "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
+    "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held",
+    "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
+    "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+    "__alkstore_jobs_by_serial_key", "__alkstore_mark_batch", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to",
+    "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
+    "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
+    "__alkstore_prune_locks", "__alkstore_queues", "__alkstore_record_admitted", "__alkstore_record_attempt",
+    "__alkstore_record_skips", "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release",
+    "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_schedule", "__alkstore_schedule_clocks",
     "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
     "__alkstore_settle", "__alkstore_skip_until", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_swept_with",
-    "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "alkstore_ack", "alkstore_ack_batch",
-    "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_cancel",
-    "alkstore_check_in", "alkstore_check_out", "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop",
-    "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
-    "alkstore_dead_jobs", "alkstore_discard", "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
-    "alkstore_find_claims", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
-    "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_pause", "alkstore_pause_schedule",
+    "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack",
+    "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children",
+    "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_out",
+    "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed",
+    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard",
+    "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
+    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
     "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_queue_settings", "alkstore_queue_stats",
     "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
     "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
@@ -2903,37 +3200,41 @@ FROM json_each('{
     "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
-    "__alkstore_add_activity_call", "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
-    "__alkstore_admit_call", "__alkstore_before_ack_call", "__alkstore_bury_call", "__alkstore_cancel_call",
+    "__alkstore_add_activity_call", "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
+    "__alkstore_add_receipt_call", "__alkstore_admit_call", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter",
+    "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call", "__alkstore_bury_call",
+    "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job",
     "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
     "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
     "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call",
     "__alkstore_check_outcome_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
     "__alkstore_check_request_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call",
     "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
-    "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_child_call",
-    "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
-    "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
-    "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_child_call",
+    "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check",
+    "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+    "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
+    "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
     "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call", "__alkstore_key_dead",
     "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
-    "__alkstore_lead_schedules_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call",
-    "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
-    "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
-    "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call",
-    "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
-    "__alkstore_refuse_payload_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-    "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
-    "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call",
-    "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_save_offset_call", "__alkstore_save_schedule_call",
-    "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
-    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call", "__alkstore_move_call", "__alkstore_move_to_call",
+    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
+    "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
+    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
+    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
+    "__alkstore_record_skips_call", "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call",
+    "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
+    "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
+    "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
+    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
+    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
     "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
     "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
     "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
     "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call",
     "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
-    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call"]
+    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
@@ -3141,6 +3442,14 @@ found(severity, finding, subject, since, detail, remedy) AS (
     GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
   UNION ALL
   SELECT
+    'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' is only partly cancelled',
+    'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
+      || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
+  FROM (
+    SELECT queue, min(id) AS id, cancelled_at FROM __alkstore_batch WHERE cancelled_at < (SELECT now FROM __alkstore_clock) - 60
+    GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1))
+  UNION ALL
+  SELECT
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
@@ -3201,7 +3510,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
   WHERE since < now - 3600 GROUP BY stream
 ),
 marked AS MATERIALIZED (
-  SELECT *, iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch'), instr(subject, '/tenant='), 0) AS tenant_at
+  SELECT *, iif(
+    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel'), instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.
