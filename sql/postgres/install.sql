@@ -80,6 +80,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/tables.sql
 \ir queue/pause.sql
 \ir queue/set_limit.sql
+\ir queue/shared_limit.sql
 \ir queue/admit.sql
 \ir queue/settings.sql
 \ir queue/history.sql
@@ -143,6 +144,10 @@ SET LOCAL client_min_messages = warning;
 \ir ops/check_in.sql
 \ir ops/check_out.sql
 
+-- Erasure
+\ir queue/purge_history.sql
+\ir queue/erase_tenant.sql
+
 -- On Citus, new job tables must be moved before the views read them.
 \ir citus.sql
 
@@ -156,6 +161,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/batches.sql
 \ir ops/job_order.sql
 \ir ops/error_groups.sql
+\ir ops/job_details.sql
 \ir ops/queue_stats.sql
 \ir ops/limits.sql
 \ir ops/tenants.sql

@@ -75,6 +75,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
 .read sql/sqlite/queue/set_limit.sql
+.read sql/sqlite/queue/shared_limit.sql
 .read sql/sqlite/queue/enqueue.sql
 .read sql/sqlite/queue/promote.sql
 .read sql/sqlite/queue/claim.sql
@@ -128,12 +129,17 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/check_in.sql
 .read sql/sqlite/ops/check_out.sql
 
+-- Erasure
+.read sql/sqlite/queue/purge_history.sql
+.read sql/sqlite/queue/erase_tenant.sql
+
 -- Monitoring views
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
 .read sql/sqlite/ops/batches.sql
 .read sql/sqlite/ops/job_order.sql
 .read sql/sqlite/ops/error_groups.sql
+.read sql/sqlite/ops/job_details.sql
 .read sql/sqlite/ops/queue_stats.sql
 .read sql/sqlite/ops/limits.sql
 .read sql/sqlite/ops/tenants.sql
