@@ -1,7 +1,9 @@
--- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back.
+-- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back. Both leave
+-- out the rows of queue/shared_limit.sql, which shared_limits shows.
 CREATE OR REPLACE VIEW alkstore.limits AS
 SELECT l.queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
-FROM alkstore._queue_limit l WHERE NOT l.inherited;
+FROM alkstore._queue_limit l
+WHERE NOT l.inherited AND coalesce(l.concurrency, l.rate) IS NOT NULL AND NOT starts_with(l.queue, '__alkstore_shared_');
 COMMENT ON VIEW alkstore.limits IS
 'Lists the queues that have a limit; see `set_limit`.
 
@@ -26,7 +28,8 @@ FROM (
   -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node.
   SELECT q.*, q.queue IN (SELECT p.queue FROM alkstore._paused_queue p)
     OR split_part(q.queue, '/tenant=', 1) IN (SELECT p.queue FROM alkstore._paused_queue p) AS is_paused
-  FROM alkstore._current_limits q OFFSET 0
+  FROM alkstore._current_limits q
+  WHERE coalesce(q.concurrency, q.rate) IS NOT NULL AND NOT starts_with(q.queue, '__alkstore_shared_') OFFSET 0
 ) l, (SELECT alkstore._now() AS now) clock, LATERAL (
   SELECT
     CASE WHEN l.concurrency IS NOT NULL THEN (
@@ -53,3 +56,55 @@ prefix is listed from its first claim until a sweep finds it idle.
 
 Example:
   SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage;';
+
+-- This works like limit_usage. It looks for a backlog only if a limit is used up, because the search may pass the jobs of paused
+-- tenants and, if no job is ready, the index entries of delayed ones.
+CREATE OR REPLACE VIEW alkstore.shared_limits AS
+SELECT
+  l.base AS queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s, u.slots_in_use,
+  CASE
+    WHEN l.base = ANY (l.left_out) OR (
+      u.slots_in_use >= l.concurrency OR greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now)) IS NOT TRUE
+    THEN NULL
+    WHEN coalesce(
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue = l.base
+         AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue = l.base
+         AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY j.queue, j.due_at LIMIT 1),
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
+         AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
+      (SELECT true FROM alkstore._job j
+       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
+         AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+       ORDER BY j.queue, j.due_at LIMIT 1))
+    THEN CASE WHEN u.slots_in_use >= l.concurrency THEN 'concurrency' ELSE 'rate' END
+  END AS held_by
+FROM (
+  SELECT q.*, (q.base || '/tenant=__alkstore_notices')
+    || ARRAY(SELECT p.queue FROM alkstore._paused_queue p WHERE p.queue >= q.base AND p.queue < q.base || '/tenant>') AS left_out
+  FROM (
+    SELECT substr(s.queue, 19) AS base, s.concurrency, s.rate, s.per_s, s.next_tick, s.held, s.reopens_at
+    FROM alkstore._queue_limit s WHERE s.queue > '__alkstore_shared_' AND s.queue < '__alkstore_shared`') q  -- the character after _
+  OFFSET 0
+) l, (SELECT alkstore._now() AS now) clock, LATERAL (
+  SELECT CASE WHEN l.concurrency IS NOT NULL THEN (
+    SELECT count(*) FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
+  END AS slots_in_use
+  OFFSET 0) u;
+COMMENT ON VIEW alkstore.shared_limits IS
+'Lists the limits that queues share with their tenants; see `set_shared_limit`.
+
+- `queue`: the name of the base queue.
+- `concurrency`: the maximum number of valid claims at one time, or NULL.
+- `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+- `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+- `held_by`: `concurrency`, `rate` or NULL, as in `limit_usage`. The backlog can be that of any tenant.
+
+Example:
+  SELECT queue, concurrency, slots_in_use, held_by FROM alkstore.shared_limits;';

@@ -141,7 +141,7 @@ BEGIN
     )
     SELECT array_agg(d.id), bool_or(d.slot), array_agg(d.id) FILTER (WHERE d.tracked) INTO ended, had_slot, related FROM deleted d;
     IF had_slot THEN
-      queue := alkstore._wake(queue);
+      queue := alkstore._wake_freed(queue);
     END IF;
     IF related IS NOT NULL THEN
       PERFORM alkstore._end_tracked(related, 'done');

@@ -49,6 +49,53 @@ EXCEPTION WHEN lock_not_available OR deadlock_detected THEN
   RETURN false;
 END $$;
 
+-- Returns whether it got the queue's advisory lock. It tries first, because an exception block is only worth its cost for a wait.
+CREATE OR REPLACE FUNCTION alkstore._take_turn(queue text, may_wait boolean) RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$
+  SELECT CASE WHEN pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN true WHEN may_wait THEN alkstore._wait_for_turn(queue) ELSE false END
+$$;
+
+-- False if a claim has nothing to do. The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
+CREATE OR REPLACE FUNCTION alkstore._has_due_entry(queue text, moment timestamptz) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  RETURN (SELECT j.id FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready
+      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NOT NULL
+    OR EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
+END $$;
+
+-- Takes back the slots of lapsed claims. `jobs` is how many the row `l` and the capacity allow at `moment`, and may be negative.
+-- `held` lists the jobs that hold a slot, and is NULL without a concurrency limit. The caller holds the row's advisory lock.
+CREATE OR REPLACE FUNCTION alkstore._allowance(
+  l alkstore._queue_limit, capacity bigint, moment timestamptz, OUT jobs bigint, OUT held bigint[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  has_lapsed boolean;
+  tick bigint;
+BEGIN
+  IF l.concurrency IS NOT NULL THEN
+    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
+    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
+    IF has_lapsed THEN
+      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
+      -- slot. Otherwise slot = false makes the heartbeat fail.
+      WITH freed AS (
+        UPDATE alkstore._job j SET slot = false
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
+          FOR NO KEY UPDATE SKIP LOCKED))
+        RETURNING j.id)
+      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
+    END IF;
+  END IF;
+  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+  tick := date_part('epoch', moment)::bigint * l.rate;
+  jobs := least(capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+END $$;
+
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
 -- is NULL without a concurrency limit. `limit_row` is the ctid of the queue's row in _queue_limit, and becomes NULL if the queue
 -- has no limits after all. `reason` says why `wanted` was lowered. No limited job may wait for a handler, so `capacity` lowers it too.
@@ -66,8 +113,7 @@ DECLARE
   is_tenant boolean := strpos(queue, '/tenant=') > 0;
   prefix text;  -- NULL for the tenant for notices, which inherits no limits
   is_outdated boolean;  -- the queue has to inherit other limits than those in its row
-  has_lapsed boolean;
-  tick bigint;
+  free record;
   allowance bigint;
 BEGIN
   -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
@@ -91,20 +137,14 @@ BEGIN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
-  -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
-  ELSIF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
-      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
-    AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
-  THEN
+  ELSIF NOT alkstore._has_due_entry(queue, moment) THEN
     wanted := 0::bigint;
     RETURN;
   END IF;
-  IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
-    IF (CASE WHEN capacity IS NULL THEN NOT alkstore._wait_for_turn(queue) ELSE true END) THEN
-      reason := 'locked';
-      wanted := 0::bigint;
-      RETURN;
-    END IF;
+  IF NOT alkstore._take_turn(queue, capacity IS NULL) THEN
+    reason := 'locked';
+    wanted := 0::bigint;
+    RETURN;
   END IF;
 
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
@@ -124,25 +164,10 @@ BEGIN
   moment := alkstore._now();
   IF limit_row IS NULL THEN
     RETURN;
-  ELSIF l.concurrency IS NOT NULL THEN
-    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
-    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
-    IF has_lapsed THEN
-      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
-      -- slot. Otherwise slot = false makes the heartbeat fail.
-      WITH freed AS (
-        UPDATE alkstore._job j SET slot = false
-        WHERE j.id = ANY (ARRAY(
-          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
-          FOR NO KEY UPDATE SKIP LOCKED))
-        RETURNING j.id)
-      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
-    END IF;
   END IF;
-  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
-  tick := date_part('epoch', moment)::bigint * l.rate;
-  allowance := least(
-    capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  free := alkstore._allowance(l, capacity, moment);
+  held := free.held;
+  allowance := free.jobs;
   IF allowance < wanted THEN
     reason := CASE allowance WHEN capacity THEN 'capacity' ELSE 'limit' END;
     wanted := allowance;
@@ -165,5 +190,5 @@ BEGIN
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
   WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue))
-    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue;
+    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue AND coalesce(l.concurrency, l.rate) IS NOT NULL;
 END $$;

@@ -64,7 +64,7 @@ BEGIN
   INTO buried, keyed, freed_queue, related
   FROM gone g;
   IF freed_queue IS NOT NULL THEN
-    freed_queue := alkstore._wake(freed_queue);
+    freed_queue := alkstore._wake_freed(freed_queue);
   END IF;
   IF related IS NOT NULL THEN
     PERFORM alkstore._end_tracked(related, 'dead');

@@ -48,7 +48,7 @@ BEGIN
       PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
     END IF;
     IF claims.has_slot THEN
-      PERFORM alkstore._wake(claims.queue);
+      PERFORM alkstore._wake_freed(claims.queue);
     END IF;
   END LOOP;
   DELETE FROM alkstore._job j WHERE j.id = ANY (ids);

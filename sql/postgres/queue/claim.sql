@@ -95,7 +95,7 @@ COMMENT ON TYPE alkstore.claim_result IS
 and `stopped_by` are set.
 
 - `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
-  `alone`, `limit`, `locked` or `duplicate`.';
+  `alone`, `limit`, `shared_limit`, `locked` or `duplicate`.';
 
 -- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
 -- with its old function body, which calls them.
@@ -133,6 +133,8 @@ DECLARE
   epoch_s float8;
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
+  shared_row tid;  -- these two are the same for a shared limit (shared_limit.sql)
+  shared_held bigint[];
   reason text;  -- why the claim returns fewer than n jobs
   keep_s bigint;
   recorded bigint[];
@@ -154,8 +156,14 @@ BEGIN
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
     IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
-      SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-      FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
+      SELECT l.ctid INTO shared_row FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_claim.queue);
+      IF FOUND THEN
+        SELECT * INTO wanted, limit_row, shared_row, moment, held, shared_held, reason
+        FROM alkstore._admit_shared(_claim.queue, capacity, wanted, limit_row, shared_row);
+      ELSE
+        SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+        FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
+      END IF;
       IF wanted <= 0 THEN
         IF capacity IS NOT NULL AND reason IS NOT NULL THEN
           RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
@@ -230,7 +238,12 @@ BEGIN
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
   IF limit_row IS NOT NULL THEN
-    PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
+    IF limit_row IS DISTINCT FROM shared_row THEN
+      PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
+    END IF;
+    IF shared_row IS NOT NULL THEN
+      PERFORM alkstore._record_admitted(alkstore._shared_name(queue), moment, shared_held, picked, shared_row);
+    END IF;
   END IF;
   IF 1 < ANY (new_attempts) AND alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
@@ -306,7 +319,7 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
 are skipped. A job that must run `alone` is always returned by itself. A queue''s limits can reduce the number of
-jobs; see `set_limit`.
+jobs; see `set_limit` and `set_shared_limit`.
 
 Errors: AK001 invalid_name.
 

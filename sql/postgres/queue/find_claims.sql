@@ -104,7 +104,7 @@ BEGIN
   END IF;
   SELECT * INTO receipt FROM alkstore._receipt r
   WHERE r.instance = find_claims.instance AND r.queue = find_claims.queue AND r.request = find_claims.request;
-  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = find_claims.queue);
+  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue IN (find_claims.queue, alkstore._shared_name(find_claims.queue)));
   RETURN QUERY
   SELECT
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at,

@@ -41,8 +41,10 @@ BEGIN
   IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  SELECT * INTO l FROM alkstore._current_limits c WHERE c.queue = next_due.queue;
-  RETURN CASE WHEN FOUND THEN greatest(due, alkstore._opens_at(l)) ELSE due END;
+  FOR l IN SELECT * FROM alkstore._current_limits c WHERE c.queue IN (next_due.queue, alkstore._shared_name(next_due.queue)) LOOP
+    due := greatest(due, alkstore._opens_at(l));
+  END LOOP;
+  RETURN due;
 END $$;
 COMMENT ON FUNCTION alkstore.next_due(text) IS
 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to

@@ -29,7 +29,7 @@ BEGIN
     due := alkstore._now() + make_interval(secs => delay_s);  -- the update may have waited, and the delay starts after that
     UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = _release.job_id;
   END IF;
-  queue := alkstore._wake(queue);
+  queue := alkstore._wake_freed(queue);
   RETURN true;
 END $$;
 

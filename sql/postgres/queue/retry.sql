@@ -45,7 +45,7 @@ BEGIN
     ready = (due <= moment),
     due_at = CASE WHEN due > moment THEN due ELSE '-infinity' END
   WHERE j.id = job_id;
-  queue := alkstore._wake(queue);
+  queue := alkstore._wake_freed(queue);
   RETURN true;
 END $$;
 

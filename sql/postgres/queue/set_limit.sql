@@ -4,7 +4,8 @@
 -- Locks: none if the limits are unchanged. Otherwise the queue's advisory lock until commit, so the call waits for the queue's
 --   uncommitted claims and later ones wait for it. Then the queue's row in _queue_limit, and rows of _job. Locked jobs are skipped.
 
--- One row for each limited queue. As with _paused_queue (pause.sql), claim and next_due check the table's size first.
+-- One row for each limited queue, and the rows of shared_limit.sql. As with _paused_queue (pause.sql), claim and next_due check the
+-- table's size first.
 --
 -- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
 -- show which of those claims are still valid. Counting them in the due index instead would read every delayed job.
@@ -38,12 +39,19 @@ RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  base text := CASE WHEN starts_with(queue, '__alkstore_shared_') THEN substr(queue, 19) END;  -- of a shared limit
   claims bigint[] := '{}'::bigint[];
   tick bigint := 0::bigint;
 BEGIN
   IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
     claims := ARRAY(
-      SELECT j.id FROM alkstore._job j WHERE j.queue = _store_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+      SELECT j.id FROM alkstore._job j WHERE j.queue = coalesce(base, _store_limit.queue) AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    IF base IS NOT NULL THEN
+      claims := claims || ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.queue >= base || '/tenant=' AND j.queue < base || '/tenant>' AND j.queue <> base || '/tenant=__alkstore_notices'
+          AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    END IF;
     UPDATE alkstore._job j SET slot = true
     WHERE j.id = ANY (ARRAY(
       SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
@@ -53,7 +61,9 @@ BEGIN
   ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
     tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
   END IF;
-  IF concurrency IS NULL AND rate IS NULL THEN
+  IF concurrency IS NULL AND rate IS NULL  -- a queue with a shared limit keeps its row
+    AND NOT EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || _store_limit.queue)
+  THEN
     DELETE FROM alkstore._queue_limit l WHERE l.queue = _store_limit.queue;
   ELSE
     INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held, inherited)
@@ -66,16 +76,11 @@ BEGIN
   END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore.set_limit(
-  queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
-RETURNS boolean
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off
+-- Validates the values of a limit, and returns per_s or its default.
+CREATE OR REPLACE FUNCTION alkstore._check_limit(concurrency bigint, rate bigint, per_s bigint) RETURNS bigint
+LANGUAGE plpgsql STABLE
 AS $$
-DECLARE
-  old alkstore._queue_limit%ROWTYPE;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
   IF concurrency NOT BETWEEN 1 AND 1000 THEN
     RAISE EXCEPTION 'invalid_option: concurrency must be a whole number from 1 to 1000'
@@ -87,7 +92,23 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: per_s requires a rate'
       USING ERRCODE = 'AK003', HINT = 'The queue is limited to rate jobs in per_s seconds.';
   END IF;
-  per_s := alkstore._check_option('per_s', coalesce(per_s, 1), 1);
+  RETURN alkstore._check_option('per_s', coalesce(per_s, 1), 1);
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore.set_limit(
+  queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  old alkstore._queue_limit%ROWTYPE;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF starts_with(queue, '__alkstore_shared_') THEN
+    queue := alkstore._refuse_name('queue', queue);
+  END IF;
+  per_s := alkstore._check_limit(concurrency, rate, per_s);
 
   -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
   FOR is_locked IN 0..1 LOOP

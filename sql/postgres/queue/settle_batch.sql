@@ -164,7 +164,7 @@ BEGIN
       DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
     END IF;
     IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
-      queue := alkstore._wake(queue);
+      queue := CASE WHEN ending.has_slot THEN alkstore._wake_freed(queue) ELSE alkstore._wake(queue) END;
     END IF;
   END IF;
 

@@ -1,0 +1,146 @@
+-- set_shared_limit limits a base queue and all its tenants together, and _admit_shared enforces that limit.
+--
+-- Changes: _queue_limit, and the column slot in _job.
+-- Locks: the same as set_limit on the base queue. Under a shared limit, a tenant's claim takes the base queue's advisory lock before
+--   its own (admit.sql). A transaction can therefore claim from any number of tenants, in any order.
+--
+-- A shared limit is the row `__alkstore_shared_<queue>` of _queue_limit. It works like any other row, so a claim reads at most the
+-- claims in `held`, however many tenants there are. The base queue has a row too, without values unless it has limits of its own.
+-- That row sends its claims to the slow path, so that claims on other queues need not look for a shared limit.
+
+-- The name of the row whose limits the queue would share. NULL for the tenant for notices.
+CREATE OR REPLACE FUNCTION alkstore._shared_name(queue text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT CASE WHEN substr(queue, strpos(queue, '/tenant=')) <> '/tenant=__alkstore_notices'
+    THEN '__alkstore_shared_' || split_part(queue, '/tenant=', 1) END
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore.set_shared_limit(
+  queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
+RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  name text := alkstore._shared_name(queue);
+  old alkstore._queue_limit%ROWTYPE;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF starts_with(queue, '__alkstore_shared_') THEN
+    queue := alkstore._refuse_name('queue', queue);
+  ELSIF strpos(queue, '/tenant=') > 0 THEN
+    RAISE EXCEPTION 'invalid_option: a shared limit requires a base queue, without /tenant= in its name'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L. To limit one tenant or each tenant, use set_limit.', queue);
+  END IF;
+  per_s := alkstore._check_limit(concurrency, rate, per_s);
+
+  FOR is_locked IN 0..1 LOOP  -- as in set_limit
+    SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = name;
+    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+      RETURN false;
+    END IF;
+    PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_shared_limit.queue)) WHERE is_locked = 0;
+  END LOOP;
+  queue := alkstore._pin_shard(queue);
+  PERFORM alkstore._store_limit(name, concurrency, rate, per_s, false, old);
+  -- The update makes a set_limit with an older snapshot fail with 40001. That call would decide wrongly whether to keep the row.
+  INSERT INTO alkstore._queue_limit AS l (queue, per_s, next_tick, held) VALUES (set_shared_limit.queue, 1, 0, '{}')
+  ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET per_s = l.per_s;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_shared_limit.queue AND l.concurrency IS NULL AND l.rate IS NULL;
+  END IF;
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+COMMENT ON FUNCTION alkstore.set_shared_limit(text, bigint, bigint, bigint) IS
+'Replaces the limits that a queue shares with all its tenants, except the tenant for
+notices. A claim must pass both these limits and those of `set_limit`. NULL (the default) means no limit, so a
+call with only `queue` removes both.
+
+- `queue`: the name of a base queue.
+- `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+- `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+- `per_s`: the period of `rate`, in seconds. Default: 1.
+
+Returns true if the call changed the limits, and false if the queue already had them.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_shared_limit(''emails'', rate => 100, per_s => 60);';
+
+-- Does the work of _admit (admit.sql) under a shared limit. `shared_row` and `shared_held` are to that limit what `limit_row` and
+-- `held` are to the queue's own. Where the queue has none, those two get the shared values, because they also mark the jobs as limited.
+CREATE OR REPLACE FUNCTION alkstore._admit_shared(
+  queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid,
+  OUT moment timestamptz, OUT held bigint[], OUT shared_held bigint[], OUT reason text)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  base text := alkstore._base_queue(queue);
+  name text := alkstore._shared_name(queue);
+  asked bigint := wanted;
+  shared alkstore._queue_limit%ROWTYPE;
+  own alkstore._queue_limit%ROWTYPE;
+  free record;
+BEGIN
+  -- These checks are shortcuts, as in _admit. They keep a claim that can take nothing from holding up all other tenants.
+  wanted := 0::bigint;
+  moment := alkstore._now();
+  SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  IF capacity = 0 OR shared.queue = name AND alkstore._opens_at(shared) > moment THEN
+    reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'shared_limit' END;
+    RETURN;
+  ELSIF limit_row IS NOT NULL THEN
+    SELECT * INTO own FROM alkstore._current_limits c WHERE c.queue = _admit_shared.queue;
+    IF alkstore._opens_at(own) > moment THEN
+      reason := 'limit';
+      RETURN;
+    END IF;
+  END IF;
+  IF NOT alkstore._has_due_entry(queue, moment) THEN
+    RETURN;
+  ELSIF NOT alkstore._take_turn(base, capacity IS NULL) THEN
+    reason := 'locked';
+    RETURN;
+  END IF;
+
+  IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
+    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+  END IF;
+  SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+  FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  IF shared.queue IS DISTINCT FROM name THEN
+    shared_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = name);
+    SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  END IF;
+  IF wanted > 0 AND shared_row IS NOT NULL THEN
+    free := alkstore._allowance(shared, capacity, moment);
+    shared_held := free.held;
+    held := coalesce(held, shared_held);
+    limit_row := coalesce(limit_row, shared_row);
+    IF free.jobs < asked AND free.jobs <= wanted THEN
+      reason := CASE free.jobs WHEN capacity THEN 'capacity' ELSE 'shared_limit' END;
+      wanted := free.jobs;
+    END IF;
+  END IF;
+END $$;
+
+-- _wake for a call that has ended a claim. Any tenant may use a shared slot, so the base queue's consumers are notified too.
+CREATE OR REPLACE FUNCTION alkstore._wake_freed(queue text) RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  base text;
+BEGIN
+  IF strpos(queue, '/tenant=') > 0 AND pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
+    SELECT alkstore._base_queue(_wake_freed.queue) INTO base
+    FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_wake_freed.queue) AND l.concurrency IS NOT NULL;
+    IF FOUND THEN
+      base := alkstore._wake(base);
+    END IF;
+  END IF;
+  RETURN alkstore._wake(queue);
+END $$;

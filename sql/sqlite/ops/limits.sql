@@ -8,7 +8,8 @@
 --   SELECT queue, concurrency, rate, per_s FROM alkstore_limits;
 CREATE VIEW IF NOT EXISTS alkstore_limits AS
 SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
-WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit);
+WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
+  AND coalesce(concurrency, rate) IS NOT NULL AND substr(queue, 1, 18) <> '__alkstore_shared_';
 
 -- alkstore_limit_usage: Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has
 -- the limits of its prefix is listed from its first claim until a sweep finds it idle.
@@ -35,4 +36,36 @@ FROM (
       SELECT count(*) FROM json_each(l.held) h
       WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
     (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
-  FROM __alkstore_current_limits l, __alkstore_clock c);
+  FROM __alkstore_current_limits l, __alkstore_clock c
+  WHERE coalesce(l.concurrency, l.rate) IS NOT NULL AND substr(l.queue, 1, 18) <> '__alkstore_shared_');
+
+-- alkstore_shared_limits: Lists the limits that queues share with their tenants; see `alkstore_set_shared_limit`.
+--
+-- - `queue`: the name of the base queue.
+-- - `concurrency`: the maximum number of valid claims at one time, or NULL.
+-- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+-- - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+-- - `held_by`: `concurrency`, `rate` or NULL, as in `alkstore_limit_usage`. The backlog can be that of any tenant.
+--
+-- Example:
+--   SELECT queue, concurrency, slots_in_use, held_by FROM alkstore_shared_limits;
+
+-- This works like alkstore_limit_usage. It looks for a backlog only if a limit is used up, because the search may visit every queue.
+-- The range of names ends at the character after the underscore.
+CREATE VIEW IF NOT EXISTS alkstore_shared_limits AS
+SELECT
+  queue, concurrency, rate, per_s, slots_in_use,
+  CASE WHEN (slots_in_use >= concurrency OR is_rate_used) AND EXISTS (
+    SELECT 1 FROM __alkstore_queues q
+    WHERE substr(q.queue, 1, instr(q.queue || '/tenant=', '/tenant=') - 1) = s.queue AND q.queue <> s.queue || '/tenant=__alkstore_notices'
+      AND (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(q.queue)))
+  THEN iif(slots_in_use >= concurrency, 'concurrency', 'rate') END AS held_by
+FROM (
+  SELECT
+    substr(l.queue, 19) AS queue, l.concurrency, l.rate, iif(l.rate IS NULL, NULL, l.per_s) AS per_s,
+    max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use
+  FROM __alkstore_queue_limit l, __alkstore_clock c
+  WHERE l.queue > '__alkstore_shared_' AND l.queue < '__alkstore_shared`') s;

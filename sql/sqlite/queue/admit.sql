@@ -1,5 +1,5 @@
--- The part of a claim that enforces a queue's limits (set_limit.sql). It repeats the claim with a lower n, and records the jobs
--- that it took. The write lock keeps other claims out.
+-- The part of a claim that enforces a queue's limits (set_limit.sql and shared_limit.sql). It repeats the claim with a lower n, and
+-- records the jobs that it took. The write lock keeps other claims out.
 --
 -- Changes: __alkstore_queue_limit, if the claim takes a job. For a tenant, also __alkstore_inherited_limit.
 
@@ -51,10 +51,33 @@ BEGIN
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 
--- Charges the jobs in __alkstore_claimed to the queue's limits.
+-- Applies the shared limit first, so that a claim that it holds back does not copy the limits of a prefix.
+CREATE VIEW IF NOT EXISTS __alkstore_admit_shared(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_admit_shared_call INSTEAD OF INSERT ON __alkstore_admit_shared
+BEGIN
+  INSERT INTO __alkstore_admit(queue, worker_id, now, n)
+  VALUES (NEW.queue, NEW.worker_id, NEW.now, coalesce((
+    SELECT min(NEW.n, jobs) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))), NEW.n));
+END;
+
+-- Charges the jobs in __alkstore_claimed to the queue's own limits and to its shared ones.
 CREATE VIEW IF NOT EXISTS __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
+WHEN EXISTS (SELECT 1 FROM __alkstore_claimed) AND EXISTS (SELECT 1 FROM __alkstore_queue_limit)
+BEGIN
+  INSERT INTO __alkstore_charge_limit(now, queue) VALUES (NEW.now, NEW.queue);
+  INSERT INTO __alkstore_charge_limit(now, queue)
+  VALUES (NEW.now, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)));
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_charge_limit(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_charge_limit_call INSTEAD OF INSERT ON __alkstore_charge_limit
 BEGIN
   UPDATE __alkstore_queue_limit SET
     next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
@@ -66,12 +89,12 @@ BEGIN
         WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
         UNION
         SELECT job_id FROM __alkstore_claimed)))
-  WHERE queue = NEW.queue AND EXISTS (SELECT 1 FROM __alkstore_claimed);
+  WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL;
 END;
 
 -- Every claim evaluates this trigger, and pays for its size even if the condition is false. It therefore only passes the claim on.
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;

@@ -9,7 +9,7 @@
 --
 -- Read the jobs from `alkstore_claimed_json` in `RETURNING`, or from `alkstore_claimed` in the same transaction. Make
 -- only one claim per statement. A job that must run `alone` is always returned by itself. A queue's limits can reduce
--- the number of jobs; see `alkstore_set_limit`.
+-- the number of jobs; see `alkstore_set_limit` and `alkstore_set_shared_limit`.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -57,7 +57,10 @@ SELECT
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
-  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -73,7 +76,10 @@ SELECT
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
-  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 

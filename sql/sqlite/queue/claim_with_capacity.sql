@@ -49,8 +49,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_claim_stop (
 -- alkstore_claim_stop: Says why the most recent `alkstore_claim_with_capacity` returned fewer than `n` jobs. Read it in
 -- the same transaction as the claim.
 --
--- - `stopped_by`: `capacity`, `alone`, `limit` or `duplicate`. It is NULL if the claim got `n` jobs, a job that must run
---   alone, or all jobs that were ready.
+-- - `stopped_by`: `capacity`, `alone`, `limit`, `shared_limit` or `duplicate`. It is NULL if the claim got `n` jobs, a
+--   job that must run alone, or all jobs that were ready.
 --
 -- Example:
 --   SELECT stopped_by FROM alkstore_claim_stop;
@@ -66,30 +66,30 @@ BEGIN
   INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
 END;
 
--- No job of a limited queue may wait for a handler, so the capacity lowers n there, like the limits themselves. A claim that names
--- its instance and request goes through the second trigger, which calls this view again without them.
+-- The first trigger claims from a queue that has no limits and is not a tenant's, and the second passes on the claims of all others.
+-- A claim that names its instance and request goes through the third, which calls this view again without them.
 CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, now)
   VALUES (
-    NEW.queue, NEW.worker_id,
-    CASE
-      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
-      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
-      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
-      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
-        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
-        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
-      THEN 0
-      ELSE NEW.n
-    END,
-    (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
     NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+BEGIN
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, (
+    SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
 END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
@@ -97,6 +97,33 @@ WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
 BEGIN
   INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+END;
+
+-- No job of a limited queue may wait for a handler, so the capacity lowers n there, like the limits themselves. `shared` is what the
+-- shared limit leaves of n, or NULL without one. A claim that it holds back does not copy the limits of a prefix.
+CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now)
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
+      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
+      WHEN NEW.shared = 0 THEN NEW.n
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
+      THEN 0
+      ELSE NEW.n
+    END,
+    coalesce(
+      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
+    NEW.shared, NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
 END;
 
 -- Claims unless the request has a receipt or a later one has, and leaves a receipt (find_claims.sql).
@@ -129,8 +156,8 @@ WHERE ready = 1;
 
 -- Takes up to n jobs, or up to `allowed` on a limited queue, and stops before the first that does not fit. Numbering the jobs is slow,
 -- so it is done only if a cheaper search has found one that may not fit. claim.sql explains the conditions on due_at and expires_at.
-CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
@@ -169,7 +196,7 @@ BEGIN
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
-      WHEN taken = NEW.allowed THEN iif(taken = NEW.capacity, 'capacity', 'limit')
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.capacity, 'shared_limit', iif(taken = NEW.capacity, 'capacity', 'limit'))
       WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
       ELSE (
         SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable

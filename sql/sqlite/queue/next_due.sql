@@ -59,12 +59,15 @@ SELECT e.json, e.value, max((
        WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
          AND j.expires_at >= j.due_at))),
   coalesce((
-    SELECT max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+    SELECT max(max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
       SELECT deadline + 1 FROM (
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
-      WHERE position = l.concurrency), NULL), -99999999999))
-    FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
+      WHERE position = l.concurrency), NULL), -99999999999)))
+    FROM __alkstore_current_limits l
+    WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND l.queue IN (e.value,
+      iif(substr(e.value, instr(e.value, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+        '__alkstore_shared_' || substr(e.value, 1, instr(e.value || '/tenant=', '/tenant=') - 1)))), -99999999999))
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));

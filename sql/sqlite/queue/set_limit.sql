@@ -13,7 +13,7 @@
 -- Example:
 --   INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('emails', 3, 100, 60) RETURNING queue;
 
--- Changes: __alkstore_queue_limit, which has one row for each limited queue. admit.sql enforces the limits.
+-- Changes: __alkstore_queue_limit, which has one row for each limited queue, and those of shared_limit.sql. admit.sql enforces them.
 --
 -- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
 -- show which of those claims are still valid. Counting them in the _due index instead would read every delayed job.
@@ -42,13 +42,7 @@ CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
-
+  INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
   SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
     ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
@@ -56,7 +50,23 @@ BEGIN
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
 END;
 
--- Replaces the queue's row, or deletes it if both limits are NULL.
+CREATE VIEW IF NOT EXISTS __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_limit_call INSTEAD OF INSERT ON __alkstore_check_limit
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
+  WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
+  WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
+END;
+
+-- Replaces the queue's row, or deletes it if both limits are NULL. A queue with a shared limit keeps its row.
 CREATE VIEW IF NOT EXISTS __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
@@ -78,7 +88,8 @@ BEGIN
       WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
       ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
-  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue);
   DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
   INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
 END;
