@@ -4,9 +4,10 @@ from __future__ import annotations
 
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterator, Sequence
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager
+from itertools import cycle
 from threading import Barrier
 
 import psycopg
@@ -57,25 +58,27 @@ def driver(database: str) -> Iterator[Postgres | Sqlite]:
         yield driver
 
 
-def fill(driver: Postgres | Sqlite) -> None:
-    driver.enqueue_batch("q", ["0"] * 100, {"visibility_timeout_s": 10})
+def fill(driver: Postgres | Sqlite, queue: str = "q") -> None:
+    driver.enqueue_batch(queue, ["0"] * 100, {"visibility_timeout_s": 10, "max_attempts": 100})
 
 
 @contextmanager
-def claimers(database: str, isolation: str | None) -> Iterator[Callable[[], list[Row]]]:
+def claimers(
+    database: str, isolation: str | None, queues: Sequence[str] = ("q",)
+) -> Iterator[Callable[[], list[Row]]]:
     """Yield a function that makes eight sessions claim at once, and returns all their jobs."""
     together = Barrier(CLAIMERS, timeout=60)
 
-    def claim(session: Postgres | Sqlite) -> list[Row]:
+    def claim(session: Postgres | Sqlite, queue: str) -> list[Row]:
         together.wait()
         try:
-            return session.claim("q", "w", 2)
+            return session.claim(queue, "w", 2)
         except psycopg.errors.SerializationFailure:
             assert isolation == "repeatable read"
             return []
 
     def claim_all() -> list[Row]:
-        jobs = [job for claimed in pool.map(claim, sessions) for job in claimed]
+        jobs = [job for claimed in pool.map(claim, sessions, cycle(queues)) for job in claimed]
         # On a busy machine, claims may have timed out and left some of the allowance unused.
         return jobs + sessions[0].claim("q", "w", 100)
 
@@ -121,6 +124,26 @@ def test_eight_claimers_get_exactly_the_rate(
             counts.append(len(claim_all()))
             clock.advance(1)
     assert counts == [3, 2, 2] * (ROUNDS // 3)
+
+
+@SESSIONS
+def test_claimers_of_different_tenants_get_exactly_the_shared_allowance(
+    database: str, driver: Postgres | Sqlite, isolation: str | None
+) -> None:
+    """[shared-limit]"""
+    clock = Clock(database)
+    queues = ["q", *(f"q/tenant={number}" for number in range(5))]
+    for queue in queues:
+        fill(driver, queue)
+    driver.set_limit("q/tenant=", 1, None, None)
+    call = "SELECT alkstore.{}" if isolation else "INSERT INTO alkstore_{} VALUES"
+    driver.run(call.format("set_shared_limit") + "('q', 5, 3, 1)")
+    counts = []
+    with claimers(database, isolation, queues) as claim_all:
+        for seconds in (1, 1, 10) * (ROUNDS // 3):  # After the third round, all claims lapse.
+            counts.append(len(claim_all()))
+            clock.advance(seconds)
+    assert counts == [3, 2, 0] * (ROUNDS // 3)
 
 
 def test_the_slots_of_a_killed_worker_are_freed(database: str, driver: Postgres | Sqlite) -> None:

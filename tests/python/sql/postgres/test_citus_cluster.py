@@ -106,6 +106,34 @@ def test_a_burst_worker_runs_all_limited_jobs_and_those_of_tenants(site, operato
     assert sorted(done) == job_ids
 
 
+def test_a_shared_limit_covers_all_tenants(site, operator):
+    queue, done, in_use = operator.queue("shared"), [], []
+    usage = "SELECT slots_in_use, held_by FROM alkstore.shared_limits WHERE queue = 'shared'"
+    a, b = queue.tenant("a"), queue.tenant("b")
+    job_ids = [job_id for each in (a, b, queue) for job_id in each.enqueue_batch(range(3))]
+    lapsing = a.claim_one("w")
+    queue.set_limit(concurrency=2, per_tenant=True)
+    assert site.sql("SELECT alkstore.set_shared_limit('shared', 2, 100)", "operator") == [(True,)]
+    (first,) = b.claim_batch("w", 3)
+    assert queue.claim_one("w") is None
+    assert site.sql(usage, "viewer") == site.sql(usage, "worker") == [(2, "concurrency")]
+    assert site.sql("SELECT queue FROM alkstore._held_queues WHERE shared", "viewer") == [
+        ("shared",)
+    ]
+    assert lapsing.heartbeat(1)
+    (second,) = until(lambda: queue.claim_batch("w", 3))
+    assert first.release()
+    assert second.release()
+
+    def handle(job):
+        in_use.append(site.sql(usage)[0][0])
+        done.append(job.id)
+
+    with site.open("worker") as store, running(store, {"shared": handle}, concurrency=4):
+        until(lambda: sorted(done) == job_ids)
+    assert max(in_use) <= 2
+
+
 def test_keys_retries_and_snoozes_work_in_a_worker(site, operator):
     queue, seen = operator.queue("keys"), []
     queue.enqueue_batch(["retry", "snooze", "plain"], serial_key="k")

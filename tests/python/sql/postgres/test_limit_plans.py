@@ -59,3 +59,35 @@ def test_a_claim_without_allowance_writes_and_locks_nothing(session: Session, li
         assert session.run(advisory) == []
         assert session.run(set_limit) == [(False,)]
         assert session.run("SELECT pg_current_xact_id_if_assigned()") == [(None,)]
+
+
+def test_a_shared_limit_costs_about_the_same_with_any_number_of_tenants(session: Session) -> None:
+    """[shared-limit] Every tenant has a job and limits of its own."""
+
+    def among(tenants: int) -> list[float]:
+        names = f"(SELECT 'q/tenant=' || generate_series(1, {tenants})) t (name)"
+        session.run(f"SELECT count(alkstore.enqueue(name, '1')) FROM {names}")
+        session.run(f"""
+            INSERT INTO alkstore._queue_limit SELECT name, 9, NULL, 1, 0, '{{}}' FROM {names}
+            ON CONFLICT DO NOTHING""")
+        rounds = []
+        for tenant in range(1, 10):
+            session.advance(301)
+            calls = [sql.replace("'q'", f"'q/tenant={tenant}'") for sql in (CLAIM, CLAIM, NEXT_DUE)]
+            rounds.append([*map(session.pages, [*calls, "TABLE alkstore.shared_limits"])])
+        return [median(pages) for pages in zip(*rounds, strict=True)]
+
+    session.run("SELECT alkstore.set_shared_limit('q', 1)")
+    few, many = among(500), among(10_000)
+    assert all(b < 2 * a for a, b in zip(few, many, strict=True)), (few, many)
+
+
+def test_a_sweep_does_not_make_a_tenant_reread_its_delayed_jobs(session: Session) -> None:
+    session.run("SELECT alkstore.set_limit('q/tenant=', 1)")
+    session.store(DELAYED, 20_000)
+    session.store(READY, 10)
+    session.run("UPDATE alkstore._job SET queue = 'q/tenant=a'")
+    run_job = "SELECT alkstore.ack(queue, job_id, attempt) FROM alkstore.claim('q/tenant=a', 'w')"
+    before = session.costs(run_job, 8)[-1]
+    session.run("SELECT alkstore.sweep_expired('q')")
+    assert session.pages(run_job) < before + 20
