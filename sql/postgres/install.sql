@@ -28,6 +28,8 @@
 --   alkstore.cancel_batch, get_batch, get_parent(…)    cancels such a batch, counts it, or finds it from a child
 --   alkstore.reschedule, replace_job(…)                changes when a pending job is due, or its payload
 --   alkstore.set_history, set_dead_notice(…)           records a queue's attempts, or reports its dead jobs
+--   alkstore.set_limit, set_shared_limit(…)            limits a queue, or a queue and its tenants together
+--   alkstore.erase_tenant, purge_history(…)            deletes a tenant's data, or a queue's old history
 --   alkstore.schedule('digest', '@every 1h', 'emails', '{}'), fire_schedules()     enqueues a job periodically
 --   alkstore.set_schedule, extend_calendar(…)          do the same at run times that the client computes
 --   alkstore.acquire_lock('nightly', 'host-1', 60)     returns true for one owner at a time

@@ -128,7 +128,7 @@ COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
-`queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
+`shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -160,9 +160,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 COMMENT ON FUNCTION alkstore.grant_operator(text) IS
 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `cancel_batch`,
-`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`,
-`unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call
-this function.
+`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_shared_limit`, `set_history`,
+`set_dead_notice`, `erase_tenant`, `purge_history`, `unsubscribe`, `set_payload_limit`, `notify_default` and
+`set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
