@@ -31,8 +31,9 @@ The state machine:
     batch_steps     claim_with_capacity, find_claims and settle_batch
     admin_steps     cancel, sweep, revive, discard, pause and resume
     child_steps     add_children, and the ends of parents and children
-    limit_steps     set_limit
-    tenant_steps    the limits of a prefix, and claims for tenants
+    limit_steps     set_limit and set_shared_limit
+    erasure_steps   erase_tenant and purge_history
+    tenant_steps    the limits of a prefix, claims for tenants, and the views of job details
     history_steps   set_history, set_dead_notice, get_history, is_notice and sweeps in batches
     pending_steps   reschedule and replace_job
     schedule_steps  define, extend, fire and trigger schedules

@@ -3,13 +3,10 @@
 from __future__ import annotations
 
 from random import Random
-from typing import Any
 
 from tests.model.admin_steps import AdminSteps
 from tests.model.claim_steps import ClaimSteps
-from tests.model.machine_base import OUTBOX_QUEUE
-
-MAX_CANCEL_CALLS = 100  # Far more than a batch of the model needs, even with n = 1.
+from tests.model.machine_base import OUTBOX_QUEUE, until_done
 
 
 class ChildSteps(AdminSteps, ClaimSteps):
@@ -137,18 +134,10 @@ class ChildSteps(AdminSteps, ClaimSteps):
         """Repeat the call until it is done, because the work of a single call is unspecified."""
         (queue, id), n = self.choose_batch(rng), rng.choice((None, 1, 1, 2))
         self.log_step(f"cancel the batch {id} in {queue}, {n} jobs at a time")
-
-        def cancel(driver: Any) -> int:
-            total = 0
-            for _ in range(MAX_CANCEL_CALLS):
-                cancelled, done = driver.cancel_batch(queue, self.engine_id(driver, id), n)
-                assert n is None or cancelled <= n, f"one call cancelled {cancelled} jobs"
-                total += cancelled
-                if done:
-                    return total
-            raise AssertionError(f"{type(driver).__name__}: cancel_batch does not finish")
-
-        self.assert_agree(self.model.cancel_batch(queue, id), cancel)
+        self.assert_agree(
+            self.model.cancel_batch(queue, id),
+            lambda driver: until_done(driver.cancel_batch, queue, self.engine_id(driver, id), n=n),
+        )
 
     def get_batch(self, rng: Random) -> None:
         queue, id = self.choose_batch(rng)

@@ -55,7 +55,7 @@ class ClaimSteps(MachineBase):
             job.id, job.queue, job.payload, job.attempts, job.claim_expires_at, job.priority,
             job.max_attempts, job.worker_id, job.claimed_at, job.run_at, job.expires_at,
             job.created_at, job.alone, job.serial_key, job.attempts_used,
-            job.queue in self.model.limits,
+            bool(self.model.charged_limits(job.queue)),
         )  # fmt: skip
 
     def valid_claims(self) -> list[Handle]:

@@ -8,6 +8,7 @@ from typing import Any
 from tests.model.drivers import JOB_COLUMNS, STATS, Row, dispatch
 from tests.model.job import Job
 from tests.model.machine_base import MachineBase
+from tests.model.tenants import base_queue
 
 CONDITION = JOB_COLUMNS.index("condition")
 
@@ -70,6 +71,19 @@ class Comparison(MachineBase):
             assert actual == expected, (
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
+            self.compare_shared_limits(driver, self.queues_that_seem_ready(jobs))
+
+    def compare_shared_limits(self, driver: Any, seem_ready: set[str]) -> None:
+        actual = driver.shared_limits()
+        if driver.blocks_lazily:
+            held = {queue for queue, *_, held_by in actual if held_by}
+            seem_ready |= {q for q in self.queues_of_waiting_parents() if base_queue(q) in held}
+        expected = [
+            self.model.shared_usage(q, seem_ready) for q in sorted(self.model.shared_limits)
+        ]
+        assert actual == expected, (
+            f"{type(driver).__name__}: {actual}, but the model has {expected}"
+        )
 
     def compare_history(self) -> None:
         if not self.uses_settings:

@@ -33,6 +33,13 @@ OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an out
 STATS = (*CONDITIONS, "paused")
 TOTALS_COLUMNS = ["queue", *CONDITIONS, "oldest_ready_at", "paused", "tenants"]
 TENANT_COLUMNS = ["queue", "tenant", "tenant_queue", *CONDITIONS, "oldest_ready_at", "paused"]
+_NAMES = ["job_id", "queue", "tenant", "task", "full_queue", "payload", "worker_id", "run_at"]
+# The compared columns of each view <kind>_job_details.
+DETAIL_COLUMNS = {
+    "live": [*_NAMES, "state", "attempts", "claim_expires_at", "unique_key", "serial_key"],
+    "dead": [*_NAMES, "attempts", "last_error", "died_at", "unique_key", "serial_key"],
+    "finished": [*_NAMES, "outcome", "attempt", "ended_at"],
+}
 
 Row = tuple[Any, ...]
 # A job ID, an attempt, and the outcome, error and delay_s to settle that claim with.
@@ -208,6 +215,24 @@ class Postgres(Driver, streams.Postgres):
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore.limit_usage"))
 
+    def set_shared_limit(self, queue: str, *settings: int | None) -> bool:
+        sql = "SELECT alkstore.set_shared_limit(%s, %s::bigint, %s::bigint, %s::bigint)"
+        return bool(self.run(sql, queue, *settings)[0][0])
+
+    def shared_limits(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore.shared_limits"))
+
+    def erase_tenant(self, tenant: str, n: int | None) -> Row:
+        return self.run("SELECT * FROM alkstore.erase_tenant(%s, %s::bigint)", tenant, n)[0]
+
+    def purge_history(self, queue: str, older_than_s: int, n: int | None) -> Row:
+        sql = "SELECT * FROM alkstore.purge_history(%s, %s::bigint, %s::bigint)"
+        return self.run(sql, queue, older_than_s, n)[0]
+
+    def job_details(self, kind: str, queue: str | None) -> list[Row]:
+        sql = f"SELECT {_as_numbers(DETAIL_COLUMNS[kind])} FROM alkstore.{kind}_job_details"
+        return self.run(f"{sql} WHERE queue = %s", queue) if queue else self.run(sql)
+
     def active_tenants(self, queue: str, after: str | None, n: int | None) -> list[str]:
         sql = "SELECT * FROM alkstore.active_tenants(%s, %s, %s::bigint)"
         return [name for (name,) in self.run(sql, queue, after, n)]
@@ -306,6 +331,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     blocks_lazily = False
 
+    ERASED = "RETURNING (SELECT deleted FROM alkstore_erased), (SELECT done FROM alkstore_erased)"
     FROZEN_CLOCK = """
         CREATE TABLE test_clock (now INTEGER NOT NULL);
         INSERT INTO test_clock VALUES (0);
@@ -329,7 +355,8 @@ class Sqlite(Driver, streams.Sqlite):
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
         batches = ("child", "batch", "ended_batch")
-        for table in (*jobs, *others, *batches, "inherited_limit", "event", "consumer"):
+        tenants = ("inherited_limit", "sweep_mark")
+        for table in (*jobs, *others, *batches, *tenants, "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -436,6 +463,28 @@ class Sqlite(Driver, streams.Sqlite):
 
     def limit_usage(self) -> list[Row]:
         return sorted(self.run("SELECT * FROM alkstore_limit_usage"))
+
+    def set_shared_limit(self, queue: str, *settings: int | None) -> bool:
+        sql = (
+            "INSERT INTO alkstore_set_shared_limit(queue, concurrency, rate, per_s) "
+            "VALUES (?, ?, ?, ?) RETURNING queue"
+        )
+        return bool(self.run(sql, queue, *settings))
+
+    def shared_limits(self) -> list[Row]:
+        return sorted(self.run("SELECT * FROM alkstore_shared_limits"))
+
+    def erase_tenant(self, tenant: str, n: int | None) -> Row:
+        sql = f"INSERT INTO alkstore_erase_tenant(tenant, n) VALUES (?, ?) {self.ERASED}"
+        return self.run(sql, tenant, n)[0]
+
+    def purge_history(self, queue: str, older_than_s: int, n: int | None) -> Row:
+        sql = "INSERT INTO alkstore_purge_history(queue, older_than_s, n) VALUES (?, ?, ?)"
+        return self.run(f"{sql} {self.ERASED}", queue, older_than_s, n)[0]
+
+    def job_details(self, kind: str, queue: str | None) -> list[Row]:
+        sql = f"SELECT {', '.join(DETAIL_COLUMNS[kind])} FROM alkstore_{kind}_job_details"
+        return self.run(f"{sql} WHERE queue = ?", queue) if queue else self.run(sql)
 
     def active_tenants(self, queue: str, after: str | None, n: int | None) -> list[str]:
         sql = """

@@ -33,6 +33,8 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
         *("'q'",) * 6, "'other'", "'other'", "'Grüße 日本 😀'", "'q/tenant='", "'q/tenant=t'",
         "'q/tenant=t'", "'q/tenant=t/tenant=é'",
     ),
+    "tenant": ("'t'", "'t'", "'t/tenant=é'", "'%'"),
+    "older_than_s": ("0", "10", "2147483647"),
     "after": ("NULL", "'q/tenant='", "'q/tenant=t'"),
     "outbox": ("'o'", "NULL"),
     "notice_queue": ("'q'", "'notices'", "NULL"),
@@ -168,6 +170,9 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "pause": ("queue",),
     "resume": ("queue",),
     "set_limit": ("queue", "concurrency", "rate", "per_s"),
+    "set_shared_limit": ("queue", "concurrency", "rate", "per_s"),
+    "erase_tenant": ("tenant", "n"),
+    "purge_history": ("queue", "older_than_s", "n"),
     "sweep_expired": ("queue",),
     "schedule": (
         *("name", "spec", "queue", "payload", "priority", "max_attempts", "expires_s"),
@@ -366,7 +371,7 @@ class PostgresFuzzer(Fuzzer):
             had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
             if "alkstore.settle_batch(" in statement:
                 had_effect = any(result == "accepted" for _, _, result in rows)
-            if "alkstore.cancel_batch(" in statement:
+            if re.search(rf"alkstore\.({STEPPED_CALLS})\(", statement):
                 had_effect = rows != [(0, True)]
             # These calls can change something without returning a row.
             had_effect |= bool(re.search(r"alkstore\.(check_in|find_claims)\(", statement))
@@ -401,6 +406,7 @@ class PostgresFuzzer(Fuzzer):
         return {text for (text,) in self.driver.run(" UNION ALL ".join(rows))}
 
 
+STEPPED_CALLS = "cancel_batch|erase_tenant|purge_history"
 READ_ONLY_CALLS = (
     r"^SELECT \* FROM alkstore\.((outbox_)?get_\w+|next_due|active_tenants|wake_channel|mute)\("
 )
@@ -441,7 +447,7 @@ class SqliteFuzzer(Fuzzer):
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
         if (
-            re.search(r"alkstore_(claim|find_claims|sweep|fire|cancel_batch)", statement)
+            re.search(rf"alkstore_(claim|find_claims|sweep|fire|{STEPPED_CALLS})", statement)
             and not error
         ):
             had_effect = after != self.before  # These calls return a row even when they do nothing.
@@ -491,7 +497,10 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
     for queue, *_ in driver.limit_usage():
         if queue not in limits and not (is_tenant(queue) and prefix(queue) in limits):
             yield f"queue {queue!r:.300} has a limit that is neither its own nor its prefix's"
-    for queue, settings in limits.items():
+    shared = {queue: settings for queue, *settings, _, _ in driver.shared_limits()}
+    for queue in filter(is_tenant, shared):
+        yield f"the tenant's queue {queue!r:.300} has a shared limit"
+    for queue, settings in (*limits.items(), *shared.items()):
         concurrency, rate, per_s = settings
         in_range = all(
             value is None or (type(value) is int and 1 <= value <= maximum)
@@ -510,6 +519,9 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
         if not isinstance(record.error, str | None) or len(record.error or "") > 65536:
             yield f"job {record.job_id} has a record with the error {record.error!r:.100}"
     jobs = {row[0]: dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()}
+    detailed = [row[0] for kind in ("live", "dead") for row in driver.job_details(kind, None)]
+    if sorted(detailed) != list(jobs):
+        yield f"the views of job details list the jobs {detailed}"
     for row in driver.child_jobs():
         parent_id, id, queue, outcome = row
         valid = type(parent_id) is int and parent_id in jobs and parent_id < id
@@ -573,6 +585,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
     driver.enqueue("q", "7", {"delay_s": 2_000_000, "unique_key": "k"})
     driver.enqueue("other", "8", options)
     driver.set_limit("other", 1, 1, None)
+    driver.set_shared_limit("other", 2, 2, None)
     if isinstance(driver, Postgres):
         driver.run("SELECT alkstore.outbox_enqueue('o', '9')")
         driver.run("SELECT alkstore.schedule('s', '@every 5s', 'q', '8')")

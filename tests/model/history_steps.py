@@ -58,16 +58,16 @@ class HistorySteps(ClaimSteps):
             self.cancel_job(job.queue, job.id)
 
     def sweep_in_batches(self, rng: Random, queue: str | None = None) -> None:
-        """Sweep until nothing is left. Every batch but the last must be full."""
+        """Sweep until nothing is left. The work of a single batch is unspecified."""
         queue, n = self.choose_swept(rng, queue), rng.choice((1, 2))
         self.log_step(f"sweep {queue} in batches of {n}")
         counts = self.model.sweep_expired(queue)
-        expected = [
-            tuple(max(0, min(n, count - done)) for count in counts)
-            for done in range(0, max(counts) + 1, n)
-        ]
 
-        def sweep(driver: Any) -> list[Any]:
-            return [dispatch(driver, queue, "sweep_batch", n) for _ in expected]
+        def sweep(driver: Any) -> tuple[int, ...]:
+            batches = [dispatch(driver, queue, "sweep_batch", n)]
+            while max(batches[-1]) == n and len(batches) <= sum(counts):
+                batches.append(dispatch(driver, queue, "sweep_batch", n))
+            assert max(batches[-1]) < n, f"{type(driver).__name__}: the batches were {batches}"
+            return tuple(map(sum, zip(*batches, strict=True)))
 
-        self.assert_agree(expected, sweep)
+        self.assert_agree(counts, sweep)

@@ -4,8 +4,9 @@ from __future__ import annotations
 
 from random import Random
 
-from tests.model.machine_base import MachineBase
-from tests.model.tenants import is_tenant
+from tests.model.limits import Limit
+from tests.model.machine_base import OUTBOX_QUEUE, MachineBase
+from tests.model.tenants import covers, is_tenant
 
 CONCURRENCIES = (None, None, None, 1, 1, 2, 2, 3, 1000)
 # (rate, per_s). Includes two spellings of one rate, and rates that leave a fraction of a second.
@@ -22,14 +23,7 @@ class LimitSteps(MachineBase):
 
     def set_limit(self, rng: Random, queue: str | None = None) -> None:
         queue = queue or self.choose_queue(rng)
-        concurrency, (rate, per_s) = rng.choice(CONCURRENCIES), rng.choice(RATES)
-        if old := self.model.limits.get(queue):
-            if rng.random() < 0.4:
-                concurrency = old.concurrency
-            if rng.random() < 0.4:
-                rate, per_s = old.rate, old.per_s
-        if any(claim[0] == queue and self.model.held(*claim) for claim in self.lapsed_claims):
-            concurrency = None
+        concurrency, rate, per_s = self.choose_limit(rng, self.model.limits.get(queue), [queue])
         self.log_step(f"limit {queue} to {concurrency} at once and {rate} in {per_s} s")
         self.uses_limits = True
         expected = self.model.set_limit(queue, concurrency, rate, per_s)
@@ -37,10 +31,34 @@ class LimitSteps(MachineBase):
             expected, lambda driver: driver.set_limit(queue, concurrency, rate, per_s)
         )
 
+    def set_shared_limit(self, rng: Random) -> None:
+        [queue] = rng.choices(("a", "B", OUTBOX_QUEUE, "a/tenant=", "a/tenant=x"), (20, 2, 1, 1, 1))
+        queues = [name for name in self.queues if covers(queue, name)]
+        settings = self.choose_limit(rng, self.model.shared_limits.get(queue), queues)
+        self.log_step(f"set the shared limit of {queue} to {settings}")
+        self.uses_limits = True
+        self.assert_same_outcome(
+            lambda: self.model.set_shared_limit(queue, *settings),
+            lambda driver: driver.set_shared_limit(queue, *settings),
+        )
+
+    def choose_limit(
+        self, rng: Random, old: Limit | None, queues: list[str]
+    ) -> tuple[int | None, int | None, int | None]:
+        concurrency, (rate, per_s) = rng.choice(CONCURRENCIES), rng.choice(RATES)
+        if old:
+            if rng.random() < 0.4:
+                concurrency = old.concurrency
+            if rng.random() < 0.4:
+                rate, per_s = old.rate, old.per_s
+        if any(claim[0] in queues and self.model.held(*claim) for claim in self.lapsed_claims):
+            concurrency = None
+        return concurrency, rate, per_s
+
     def note_lapsed_claims(self) -> None:
         for job in self.model.live.values():
             if job.claim_expires_at is not None and job.lapsed(self.model.now):
                 self.lapsed_claims.add(job.claim)
-                limit = self.model.limits.get(job.queue)
-                if (limit and limit.concurrency) or is_tenant(job.queue):  # It may inherit one.
+                has_slot = any(limit.concurrency for limit in self.model.charged_limits(job.queue))
+                if has_slot or is_tenant(job.queue):  # It may inherit one.
                     self.earliest_now = max(self.earliest_now, job.claim_expires_at + 1)

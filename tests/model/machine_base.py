@@ -29,6 +29,18 @@ MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
 Handle = tuple[str, int, int]  # queue, job ID, attempt
 
 
+def until_done(call: Callable[..., tuple[int, bool]], *arguments: Any, n: int | None) -> int:
+    """Repeat a call that deletes at most `n` rows until it is done, and return the total."""
+    total = 0
+    for _ in range(1000):
+        deleted, done = call(*arguments, n)
+        assert n is None or deleted <= n, f"{call.__qualname__} deleted {deleted} rows at once"
+        total += deleted
+        if done:
+            return total
+    raise AssertionError(f"{call.__qualname__} does not finish")
+
+
 class MachineBase:
     def __init__(
         self, drivers: list[Any], *, may_skip_jobs: bool = False, expiry_is_final: bool = False

@@ -28,7 +28,8 @@ MIXED_WEIGHTS = {
     "cancel": 2, "cancel_claimed": 2, "revive": 12, "discard": 2, "pause_or_resume": 1,
     "sweep_expired": 3, "sweep_in_batches": 3,
     "set_limit": 2, "set_prefix_limit": 2, "set_history": 2, "set_dead_notice": 2, "get_history": 1,
-    "is_notice": 2,
+    "is_notice": 2, "set_shared_limit": 2, "erase_tenant": 2, "purge_history": 1,
+    "read_job_details": 2,
     "schedule": 1, "set_schedule": 3, "extend_calendar": 1, "unschedule": 1, "fire_schedules": 1,
     "trigger_schedule": 3, "trigger_run": 3, "pause_or_resume_schedule": 1, "reach_boundary": 2,
     "publish": 1, "subscribe": 1, "unsubscribe": 1, "read_stream": 1, "save_offset": 1,
@@ -37,7 +38,14 @@ MIXED_WEIGHTS = {
     "begin_or_savepoint": 2, "commit_or_rollback": 4,
 }  # fmt: skip
 # Each run starts with these steps. Otherwise most of its jobs would end before any setting exists.
-FIRST_STEPS = ("set_history", "set_dead_notice", "set_limit", "set_prefix_limit", "set_schedule")
+FIRST_STEPS = (
+    "set_history",
+    "set_dead_notice",
+    "set_limit",
+    "set_prefix_limit",
+    "set_shared_limit",
+    "set_schedule",
+)
 STEPS_PER_RUN = 125
 MAX_LIVE = 10  # Leaves room for a batch beside notices and scheduled jobs.
 
@@ -49,15 +57,16 @@ FEATURES: dict[str, Callable[[Model, Job], object]] = {
     "unique key": lambda model, job: job.unique_key,
     "serial key": lambda model, job: job.serial_key,
     "limit": lambda model, job: job.state == "processing" and job.queue in model.limits,
+    "shared limit": lambda model, job: job.state == "processing" and model.shared_limit(job.queue),
     "expiry": lambda model, job: job.expired(model.now),
     "lapse": lambda model, job: job.state == "processing" and job.lapsed(model.now),
     "history": lambda model, job: any(record.job_id == job.id for record in model.history),
     "notice": lambda model, job: job.died_at == model.now and model.notice_queue(job.queue),
 }
 # The features of the jobs that a method of the machine adds to the live jobs, or removes.
-ORIGINS = ("revive", "schedule", "cancel batch")
-# The contract rejects these combinations.
-EXCLUSIVE = {("expiry", "parent"), ("parent", "serial key")}
+ORIGINS = ("revive", "schedule", "cancel batch", "erase")
+# The contract rejects the first two combinations, and a job is deleted only once.
+EXCLUSIVE = {("expiry", "parent"), ("parent", "serial key"), ("cancel batch", "erase")}
 PAIRS = set(combinations(sorted([*FEATURES, *ORIGINS]), 2)) - EXCLUSIVE
 
 
@@ -120,6 +129,12 @@ class MixedMachine(StateMachine):
         super().cancel_batch(rng)
         for id in live - self.model.live.keys():
             self.features[id].add("cancel batch")
+
+    def erase_tenant(self, rng: Random) -> None:
+        stored = {*self.model.live, *self.model.dead}
+        super().erase_tenant(rng)
+        for id in stored - {*self.model.live, *self.model.dead}:
+            self.features[id].add("erase")
 
     def enqueue_runs(self, call: str, name: str | None, *more: Any) -> None:
         """Keep at most three of the new jobs, because 64 missed runs would leave no room."""

@@ -6,8 +6,9 @@ returns False and changes nothing.
 
 from __future__ import annotations
 
+import json
 from collections import defaultdict
-from collections.abc import Iterable, Mapping
+from collections.abc import Callable, Iterable, Mapping
 from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
@@ -15,7 +16,15 @@ from tests.model.job import CONDITIONS, Batch, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
 from tests.model.streams import Streams
-from tests.model.tenants import MARK, NOTICE_TENANT, base_queue, covers, is_tenant, prefix
+from tests.model.tenants import (
+    MARK,
+    NOTICE_TENANT,
+    base_queue,
+    covers,
+    is_tenant,
+    prefix,
+    tenant_of,
+)
 
 NO_LIMIT = (None, None, None)
 
@@ -28,6 +37,13 @@ def in_claim_order(jobs: Iterable[Job]) -> list[Job]:
     return sorted(jobs, key=lambda job: (-job.priority, job.run_at, job.id))
 
 
+def delete_keys(rows: dict[Any, Any], matches: Callable[[Any], bool]) -> int:
+    keys = list(filter(matches, rows))
+    for key in keys:
+        del rows[key]
+    return len(keys)
+
+
 class Model(Streams):
     def __init__(self, now: int) -> None:
         super().__init__(now)
@@ -36,6 +52,7 @@ class Model(Streams):
         self.children: dict[int, Child] = {}  # By the child's job ID, unless it was acked.
         self.paused: set[str] = set()
         self.limits: dict[str, Limit] = {}
+        self.shared_limits: dict[str, Limit] = {}  # By base queue.
         self.history_s: dict[str, int | None] = {}
         self.notice_queues: dict[str, str | None] = {}
         self.history: dict[Record, int] = {}  # The last second in which each record is kept.
@@ -273,13 +290,12 @@ class Model(Streams):
     ) -> list[Job]:
         """Claim up to `n` jobs. For an engine that may skip jobs, `ids` lists those it took."""
         n = 1 if n is None else n
-        if n <= 0 or self.is_paused(queue):
+        if n <= 0 or self.is_paused(queue) or self.allowances(queue, n).get("shared_limit") == 0:
             return []
         self.inherit_limit(queue)
         if self.must_inherit(queue):  # It has no backlog.
             return []
-        if limit := self.current_limit(queue):
-            n = limit.allowance(n, self.now, len(self.lease_ends(queue)))
+        n = min(self.allowances(queue, n).values(), default=n)
         if n <= 0:
             return []
         ready = self.claimable(queue)
@@ -310,7 +326,7 @@ class Model(Streams):
             job.attempts += 1
             job.started = True
             job.claim_expires_at = self.now + job.visibility_timeout_s
-            if limit := self.limits.get(job.queue):
+            for limit in self.charged_limits(job.queue):
                 limit.spend(self.now)
 
     def ready(self, job: Job) -> bool:
@@ -341,13 +357,16 @@ class Model(Streams):
             return [], "duplicate"
         if n <= 0 or self.is_paused(queue):
             return [], None
+        if self.shared_limit(queue) and not (
+            capacity and self.allowances(queue, n)["shared_limit"]
+        ):
+            return [], "shared_limit" if capacity else "capacity"
         allowed = n
         self.inherit_limit(queue)
         if self.must_inherit(queue):  # It has no backlog.
             return [], None
-        if limit := self.current_limit(queue):
-            allowance = limit.allowance(n, self.now, len(self.lease_ends(queue)))
-            allowed = max(0, min(capacity, allowance))
+        if allowances := self.allowances(queue, n):
+            allowed = min(capacity, *allowances.values())
         ready = self.claimable(queue) if allowed else []
 
         def misfit(job: Job, position: int) -> str | None:
@@ -371,7 +390,8 @@ class Model(Streams):
             if job.suspected_poison(self.now):
                 break
         if len(taken) == allowed < n:
-            stopped_by = "capacity" if allowed == capacity else "limit"
+            bounds = {"capacity": capacity} | allowances
+            stopped_by = next(reason for reason, bound in bounds.items() if bound == allowed)
         self.lease(taken, worker_id)
         if taken and request is not None:
             last_lease_end = self.now + max(job.visibility_timeout_s for job in taken)
@@ -524,10 +544,7 @@ class Model(Streams):
         return len(expired), len(old) + records
 
     def prune(self, records: dict[Any, int], queue: str) -> int:
-        old = [r for r, until in records.items() if covers(queue, r.queue) and until < self.now]
-        for record in old:
-            del records[record]
-        return len(old)
+        return delete_keys(records, lambda r: covers(queue, r.queue) and records[r] < self.now)
 
     def prunable(self, job: Job) -> bool:
         return job.pruned_after is not None and job.pruned_after < self.now
@@ -636,8 +653,26 @@ class Model(Streams):
 
     def opens_at(self, queue: str) -> int:
         """Return the first second, from now on, in which the queue's limits allow a claim."""
-        limit = self.current_limit(queue)
-        return max(self.now, limit.opens_at(self.lease_ends(queue))) if limit else self.now
+        limits = self.limits_in_force(queue).values()
+        return max([self.now, *(limit.opens_at(ends) for limit, ends in limits)])
+
+    def limits_in_force(self, queue: str) -> dict[str, tuple[Limit, list[int]]]:
+        """Return the limits of a claim and their lease ends, by stopped_by, in its precedence."""
+        limits = {}
+        if limit := self.shared_limit(queue):
+            limits["shared_limit"] = limit, self.shared_lease_ends(base_queue(queue))
+        if limit := self.current_limit(queue):
+            limits["limit"] = limit, self.lease_ends(queue)
+        return limits
+
+    def allowances(self, queue: str, n: int) -> dict[str, int]:
+        return {
+            reason: max(0, limit.allowance(n, self.now, len(ends)))
+            for reason, (limit, ends) in self.limits_in_force(queue).items()
+        }
+
+    def charged_limits(self, queue: str) -> list[Limit]:
+        return [limit for limit in (self.limits.get(queue), self.shared_limit(queue)) if limit]
 
     def limit_usage(
         self, queue: str, seems_ready: bool = False
@@ -655,6 +690,77 @@ class Model(Streams):
     def has_backlog(self, queue: str) -> bool:
         """Return True if a claim would find a job if the queue had no limit."""
         return not self.is_paused(queue) and any(map(self.ready, self.queued(queue)))
+
+    # -- Shared limits
+
+    def set_shared_limit(
+        self, queue: str, concurrency: int | None, rate: int | None, per_s: int | None
+    ) -> bool:
+        if is_tenant(queue):
+            raise InvalidOption
+        new = Limit(concurrency, rate, (per_s or 1) if rate else None)
+        old = self.shared_limits.pop(queue, Limit(*NO_LIMIT))
+        new.replace(old, self.now)
+        if new.settings != NO_LIMIT:
+            self.shared_limits[queue] = new
+        return new.settings != old.settings
+
+    def shared_limit(self, queue: str) -> Limit | None:
+        is_exempt = tenant_of(queue) == NOTICE_TENANT
+        return None if is_exempt else self.shared_limits.get(base_queue(queue))
+
+    def sharing_queues(self, base: str) -> set[str]:
+        return {q for q in self.listed_queues() if base_queue(q) == base and self.shared_limit(q)}
+
+    def shared_lease_ends(self, base: str) -> list[int]:
+        return [end for queue in self.sharing_queues(base) for end in self.lease_ends(queue)]
+
+    def shared_usage(self, base: str, seem_ready: set[str]) -> tuple[Any, ...]:
+        """Return a row of the view shared_limits. For `seem_ready`, see limit_usage."""
+        limit, valid_claims = self.shared_limits[base], len(self.shared_lease_ends(base))
+        has_backlog = any(
+            self.has_backlog(queue) or (queue in seem_ready and not self.is_paused(queue))
+            for queue in self.sharing_queues(base)
+        )
+        held_by = limit.held_by(self.now, valid_claims) if has_backlog else None
+        return base, *limit.settings, valid_claims if limit.concurrency else None, held_by
+
+    # -- Erasure
+
+    def erase_tenant(self, tenant: str) -> None:
+        """Apply erase_tenant until it is done."""
+
+        def owns(queue: str) -> bool:
+            return tenant_of(queue) == tenant
+
+        def is_erased(row: Job | Record) -> bool:
+            is_notice = row.payload and NOTICE.match(row.payload)
+            return owns(row.queue) or bool(
+                is_notice and owns(json.loads(row.payload or "")["queue"])
+            )
+
+        rows = [*self.live.items(), *self.dead.items(), *((r.job_id, r) for r in self.history)]
+        ids = {id for id, row in rows if is_erased(row)}
+        for id in ids & self.live.keys():
+            self.remove_live(self.live[id], "cancelled")
+        for id in ids & self.dead.keys():
+            self.discard(self.dead[id].queue, id)
+        for records in (self.history, self.ended_batches):
+            delete_keys(records, lambda record: owns(record.queue) or record.job_id in ids)
+        for settings in (self.limits, self.history_s, self.notice_queues):
+            delete_keys(settings, owns)
+        delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
+        delete_keys(self.requests, lambda key: owns(key[1]))
+        self.paused -= set(filter(owns, self.paused))
+
+    def purge_history(self, queue: str, older_than_s: int) -> int:
+        """Apply purge_history until it is done, and return the number of deleted rows."""
+
+        def is_purged(record: Any) -> bool:
+            is_old = older_than_s == 0 or record.ended_at <= self.now - older_than_s
+            return is_old and covers(queue, record.queue)
+
+        return delete_keys(self.history, is_purged) + delete_keys(self.ended_batches, is_purged)
 
     # -- Tenants
 

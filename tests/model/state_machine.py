@@ -11,15 +11,17 @@ from tests.model.batch_steps import BatchSteps
 from tests.model.child_steps import ChildSteps
 from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
+from tests.model.erasure_steps import ErasureSteps
 from tests.model.history_steps import HistorySteps
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE
 from tests.model.pending_steps import PendingSteps
-from tests.model.schedule_steps import ScheduleSteps
 from tests.model.schedules import CORRECTION_S, NEVER
 from tests.model.stream_steps import StreamSteps
 from tests.model.tenant_steps import TenantSteps
 
 CLAIM_OPERATIONS = ("ack", "release", "fail", "heartbeat", "retry")
+# JSON values for a payload's key "task". Only strings name a task.
+TASKS = ('"send"', "1.0", r'"\u00e9\\u"', r'{"task": "\u0000"}')
 
 # The relative frequency of each step. Keys are method names of StateMachine.
 WEIGHTS = {
@@ -76,6 +78,16 @@ TENANT_WEIGHTS = {
     "set_dead_notice": 3, "claim_and_fail": 3, "move_clock": 4, "jump_to_deadline": 10,
     "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
+SHARED_LIMIT_WEIGHTS = TENANT_WEIGHTS | {
+    "set_shared_limit": 14, "set_prefix_limit": 4, "claim": 6, "heartbeat": 2, "erase_tenant": 1,
+    "sweep_expired": 2, "sweep_in_batches": 0, "pause_or_resume": 2, "set_history": 1,
+}  # fmt: skip
+ERASURE_WEIGHTS = {
+    "erase_tenant": 8, "purge_history": 6, "enqueue": 12, "enqueue_batch": 4, "enqueue_parent": 5,
+    "add_children": 8, "end_related": 6, "claim_for_tenant": 6, "claim_with_capacity": 2, "ack": 8,
+    "retry": 3, "claim_and_fail": 10, "set_history": 8, "set_dead_notice": 6, "set_limit": 2,
+    "set_schedule": 2, "pause_or_resume": 2, "move_clock": 4, "read_job_details": 5,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
@@ -88,7 +100,7 @@ class StateMachine(
     TenantSteps,
     HistorySteps,
     PendingSteps,
-    ScheduleSteps,
+    ErasureSteps,
     StreamSteps,
     Comparison,
 ):
@@ -191,7 +203,8 @@ class StateMachine(
             return
         options: dict[str, Any] = self.choose_options(rng, queue) | key
         padding = " " * rng.choice((2, 2, 2500))  # Large payloads are stored separately.
-        texts = [f'{{"n": {len(self.ids) + i},{padding}"x": 1.0}}' for i in range(n)]
+        task = TASKS[len(self.ids) % len(TASKS)]
+        texts = [f'{{"n": {len(self.ids) + i},{padding}"task": {task}}}' for i in range(n)]
         self.log_step(f"enqueue {n} into {queue}, {options}")
         added = self.on_each_driver(lambda driver: call(driver, queue, texts, options))
         for position, text in enumerate(texts):
@@ -249,7 +262,7 @@ class StateMachine(
         for schedule in self.model.schedules.values():
             if schedule.next_run_at != NEVER:
                 add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
-        for queue, limit in self.model.limits.items():
+        for queue, limit in (*self.model.limits.items(), *self.model.shared_limits.items()):
             if limit.next_start is not None:
                 add(limit.rate_opens_at - 1, ("claim", "claim"), queue)
         upcoming = [deadline for deadline in deadlines if deadline[0] >= self.model.now]

@@ -23,3 +23,7 @@ def prefix(queue: str) -> str:
 def covers(queue: str, other: str) -> bool:
     """Return True if `other` is the queue itself or the queue of one of its tenants."""
     return queue in (other, base_queue(other))
+
+
+def tenant_of(queue: str) -> str | None:
+    return queue.partition(MARK)[2] if is_tenant(queue) else None

@@ -25,11 +25,13 @@ from tests.model.drivers import Postgres, Sqlite
 from tests.model.state_machine import (
     BATCH_WEIGHTS,
     CHILD_WEIGHTS,
+    ERASURE_WEIGHTS,
     HISTORY_WEIGHTS,
     LIMIT_WEIGHTS,
     LIMITED_BATCH_WEIGHTS,
     PENDING_WEIGHTS,
     SCHEDULE_WEIGHTS,
+    SHARED_LIMIT_WEIGHTS,
     STREAM_WEIGHTS,
     TENANT_WEIGHTS,
     WEIGHTS,
@@ -134,6 +136,8 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (PENDING_WEIGHTS, STEPS // 3),
         (CHILD_WEIGHTS, STEPS // 2),
         (TENANT_WEIGHTS, STEPS // 3),
+        (SHARED_LIMIT_WEIGHTS, STEPS // 5),
+        (ERASURE_WEIGHTS, STEPS // 5),
     ],
     ids=[
         "without limits",
@@ -145,6 +149,8 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "changes to pending jobs",
         "parents and children",
         "tenants",
+        "shared limits",
+        "erasure",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(
@@ -267,6 +273,8 @@ MUTATIONS = {
         (faults.PENDING, PENDING_WEIGHTS),
         (faults.CHILDREN, CHILD_WEIGHTS),
         (faults.TENANTS, TENANT_WEIGHTS),
+        (faults.SHARED_LIMITS, SHARED_LIMIT_WEIGHTS),
+        (faults.ERASURE, ERASURE_WEIGHTS),
     )
     for name, mutations in group.items()
 }
