@@ -62,7 +62,7 @@ AS $$
   CLUSTER 'alkstore'; RUN ON $1;
   SELECT q.queue AS name, split_part(q.queue, '/tenant=', 1) AS route FROM (
     SELECT queue FROM alkstore.queue_stats UNION SELECT queue FROM alkstore.schedules UNION SELECT queue FROM alkstore.limits
-    UNION SELECT queue FROM alkstore.queue_settings) q
+    UNION SELECT queue FROM alkstore.shared_limits UNION SELECT queue FROM alkstore.queue_settings) q
   UNION SELECT stream, stream FROM alkstore.streams;
 $$;
 
@@ -308,7 +308,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'trigger_run', 'pause_schedule', 'resume_schedule',
-        'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
+        'check_out', 'payload_limit', 'set_payload_limit', 'erase_tenant') THEN NULL
       WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, ''/tenant='', 1)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, ''/tenant='', 1)'
@@ -320,7 +320,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'enqueue', 'enqueue_batch', 'retry', 'release', 'revive', 'resume', 'set_limit', 'ack', 'ack_batch', 'fail', 'cancel',
-        'sweep_expired', 'settle_batch', 'reschedule', 'replace_job', 'cancel_batch') THEN '$1'
+        'sweep_expired', 'settle_batch', 'reschedule', 'replace_job', 'cancel_batch', 'set_shared_limit') THEN '$1'
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
@@ -383,6 +383,7 @@ SELECT
   answer := %s$$
           WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
     USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
+          WHEN c.name = 'erase_tenant' THEN 'SELECT sum(e.deleted), bool_and(e.done) INTO deleted, done FROM %s e'
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
           WHEN c.shape = 'value' THEN 'answer := %s'
@@ -430,6 +431,9 @@ BEGIN
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'), ('batches', 'jobs'),
       ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
+      ('shared_limits', 'claim'), ('shared_limits', 'outbox_claim'), ('shared_limits', 'queue_stats'), ('shared_limits', 'limits'),
+      ('live_job_details', 'jobs'), ('dead_job_details', 'jobs'), ('dead_job_details', 'dead_jobs'),
+      ('finished_job_details', CASE WHEN 'job_history' = ANY (known) THEN 'job_history' ELSE 'jobs' END),
       ('_postponed_parents', 'claim'), ('queue_settings', 'claim'), ('queue_settings', 'outbox_claim')) n (name, held) ON n.held = ANY (had.names)
     WHERE n.name <> ALL (known)
     UNION ALL
@@ -446,7 +450,7 @@ BEGIN
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
-      ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'),
+      ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'), ('set_shared_limit', '{set_limit}'),
       ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL

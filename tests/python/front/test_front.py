@@ -71,6 +71,9 @@ def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: l
         "unschedule('')",
         "set_limit('q', concurrency => 0)",
         "set_history('q', 0)",
+        "set_shared_limit('q/tenant=t', 1)",
+        "erase_tenant(NULL)",
+        "purge_history('q', -1)",
         "active_tenants(NULL)",
         "active_tenants('q', n => 0)",
         "set_dead_notice(NULL, 'q')",
@@ -206,6 +209,11 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.is_notice('q', 1)": ("worker", "operator"),
         "alkstore.get_history('q', 1)": ("worker", "operator"),
         "alkstore.cancel_batch('q', 1)": ("operator",),
+        "alkstore.erase_tenant('t')": ("operator",),
+        "alkstore.purge_history('q', 0)": ("operator",),
+        "alkstore.set_shared_limit('q')": ("operator",),
+        "alkstore.shared_limits": ("worker", "viewer", "operator"),
+        "alkstore.dead_job_details": ("viewer", "operator"),
         "alkstore.get_batch('q', 1)": ("producer", "worker", "viewer", "operator"),
         "alkstore.get_parent('q', 1)": ("producer", "worker", "operator"),
         "alkstore.batches": ("viewer", "operator"),
@@ -474,6 +482,17 @@ def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
         connection.commit()
         assert select(f"* FROM alkstore.cancel_batch('a', {parent})") == [(1, True)]
         assert select("* FROM alkstore.batches") == []
+
+
+def test_erase_tenant_is_done_only_when_every_shard_is(pg_url: str) -> None:
+    with alkstore.open(pg_url) as store:
+        for name, count in zip(QUEUES, (1, 5), strict=True):
+            store.queue(name).tenant("t").enqueue_batch(list(range(count)))
+            store.queue(name).tenant("other").enqueue(0)
+    steps = [rows(pg_url, "SELECT * FROM alkstore.erase_tenant('t', 2)") for _ in range(3)]
+    assert steps == [[(3, False)], [(2, False)], [(1, True)]]
+    left = rows(pg_url, "SELECT queue, tenant FROM alkstore.live_job_details ORDER BY queue")
+    assert left == [("a", "other"), ("b", "other")]
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:

@@ -168,6 +168,43 @@ def test_batches_of_0_13_0_are_counted_repaired_and_cancelled(cluster):
         assert site.sql(ended, "viewer") == [(1, 2), (2, 1), (3, 3)]
 
 
+def test_tenants_share_a_limit_and_can_be_inspected_and_erased(cluster):
+    with cluster.installed() as site:
+
+        def select(query, role="operator"):
+            return site.sql(f"SELECT {query}", role)
+
+        def tenants():
+            return [
+                select(f"tenant FROM alkstore.{kind}_job_details WHERE queue = 'q'", "viewer")
+                for kind in ("live", "dead", "finished")
+            ]
+
+        select("alkstore.set_history('q', 600), alkstore.set_dead_notice('q', 'notices')")
+        select("alkstore.enqueue('p', '1'), alkstore.set_limit('q/tenant=', 2)")
+        select("alkstore.enqueue_batch('q/tenant=a', '[2, 3, 4]')")
+        select("alkstore.enqueue_batch('q/tenant=b', '[5, 6]')")
+        select("alkstore.add_children('p', 1, 'q/tenant=a', '{2, 3, 4}')")
+        assert select("job_id FROM alkstore.claim('q/tenant=a', 'w', 9)") == [(2,), (3,)]
+        select("alkstore.set_shared_limit('q', 3)")
+        assert select("job_id FROM alkstore.claim('q/tenant=b', 'w', 9)", "worker") == [(5,)]
+        usage = select("slots_in_use, held_by FROM alkstore.shared_limits", "worker")
+        assert usage == [(3, "concurrency")]
+        assert select("alkstore.next_due('q/tenant=b') > now()", "worker") == [(True,)]
+        select("alkstore.heartbeat('q/tenant=a', 2, 1), alkstore.fail('q/tenant=a', 2, 1)")
+        select("alkstore.ack('q/tenant=a', 3, 1), alkstore.ack('q/tenant=b', 5, 1)")
+        assert [set(rows) for rows in tenants()] == [{("a",), ("b",)}, {("a",)}, {("a",), ("b",)}]
+        select("* FROM alkstore.doctor", "viewer")
+
+        assert any(
+            select("done FROM alkstore.erase_tenant('a', 2)") == [(True,)] for _ in range(20)
+        )
+        assert tenants() == [[("b",)], [], [("b",)]]
+        assert select("job_id FROM alkstore.jobs ORDER BY 1") == [(1,), (6,)]
+        assert select("job_id FROM alkstore.claim('p', 'w')", "worker") == [(1,)]
+        assert select("* FROM alkstore.purge_history('q', 0)") == [(1, True)]
+
+
 def test_a_batch_runs_its_parent_last_and_a_revived_parent_keeps_its_children(site, operator):
     with site.open("producer") as store:
         with store.transaction() as tx:

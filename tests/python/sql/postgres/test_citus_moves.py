@@ -60,6 +60,13 @@ CASES = {
     "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "cancelled FROM cancel_batch('q', 102)"),
     "cancel_batch that marks": ([JOBS, CHILDREN], "done FROM cancel_batch('q', 101, 0)"),
     "set_limit": ([JOBS, CLAIM], "set_limit('q', 2)"),
+    "set_shared_limit": ([JOBS, CLAIM], "set_shared_limit('q', 2)"),
+    "claim with a shared limit": (["set_shared_limit('q', 2)", JOBS], CLAIMED),
+    "erase_tenant": (
+        [HISTORY, *(call.replace("'q'", "'q/tenant=t'") for call in (JOBS, CLAIM, FAIL))],
+        "deleted FROM erase_tenant('t')",
+    ),
+    "purge_history": ([HISTORY, JOBS, CLAIM, FAIL], "deleted FROM purge_history('q', 0)"),
     "sweep_expired": (
         [HISTORY, JOBS, CLAIM, FAIL, "enqueue('q', '1', expires_s => 1)", LATER],
         "expired FROM sweep_expired('q')",

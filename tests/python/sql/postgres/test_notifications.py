@@ -145,6 +145,11 @@ CALLS = [
     ("get_batch('q', 14)", []),
     ("get_parent('p', 16)", []),
     ("cancel_batch('q', 14, 0)", []),
+    ("set_shared_limit('q', 1)", ["q"]),
+    ("set_shared_limit('q', 1)", []),
+    ("set_shared_limit('q')", ["q"]),
+    ("erase_tenant('t')", []),
+    ("purge_history('q', 0)", []),
     ("schedule('s', '@every 1d', 'q', '1')", []),
     ("fire_schedules()", []),  # it is not due
     ("set_schedule('s', 'yearly', 'q', '1', '{3000-01-01}')", []),

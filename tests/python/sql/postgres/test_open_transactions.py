@@ -28,7 +28,7 @@ BEFORE = """
     SELECT alkstore.schedule('s', '@every 1s', 'q', '0', serial_key => 'b');
     SELECT alkstore.acquire_lock('l', 'w', 60), alkstore.lead_schedules('w', 60);
     SELECT alkstore.publish('s', '0'), alkstore.subscribe('s', 'c'), alkstore.check_in('w', 'q', 1);
-    SELECT alkstore.pause('paused')"""
+    SELECT alkstore.pause('paused'), alkstore.enqueue('other/tenant=t', '15')"""
 CALLS = [
     "enqueue('q', '0')",
     "enqueue('q', '0', unique_key => 'u')",
@@ -58,6 +58,9 @@ CALLS = [
     "pause('q')",
     "resume('paused')",
     "set_limit('q', 1, 1)",
+    "set_shared_limit('q', 1, 1)",
+    "erase_tenant('t')",
+    "purge_history('q', 0)",
     "outbox_enqueue('o', '0')",
     "outbox_claim('o', 'holder')",
     "outbox_claim_with_capacity('o', 'holder')",

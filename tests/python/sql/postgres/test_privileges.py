@@ -56,12 +56,24 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
     assert can["scheduler"] & (can["worker"] | can["producer"]) == {
         *("payload_limit", "version", "_now")
     }
-    assert can["viewer"] == {"version", "_now", "_rights", "_doctor_jobs", "get_batch"}
-    assert can["operator"] == (public - OWNER_ONLY) | {"_now", "_rights", "_doctor_jobs"}
+    assert can["viewer"] == {
+        "version",
+        "_now",
+        "_rights",
+        "_doctor_jobs",
+        "_task_name",
+        "get_batch",
+    }
+    assert can["operator"] == (public - OWNER_ONLY) | {
+        "_now",
+        "_rights",
+        "_doctor_jobs",
+        "_task_name",
+    }
     others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
     dead_or_paused = {"revive", "discard", "pause", "resume"}
     assert can["operator"] - others == {
-        "cancel_batch",
+        *("cancel_batch", "set_shared_limit", "erase_tenant", "purge_history"),
         *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
         *("notify_default", "set_notify_default", "set_limit"),
         *("reschedule", "set_history", "set_dead_notice"),
@@ -126,6 +138,11 @@ WORK = """
     SELECT alkstore.set_limit('q/tenant=', 1), alkstore.enqueue('q/tenant=a', '1');
     SELECT alkstore.claim(name, 'w') FROM alkstore.active_tenants('q') name;
     SELECT * FROM alkstore.queue_totals; SELECT * FROM alkstore.tenant_stats;
+    SELECT alkstore.set_shared_limit('q', 9), alkstore.enqueue('q/tenant=a', '2');
+    SELECT alkstore.claim('q/tenant=a', 'w'); SELECT * FROM alkstore.shared_limits;
+    SELECT alkstore.set_shared_limit('q'); SELECT * FROM alkstore.live_job_details;
+    SELECT * FROM alkstore.dead_job_details; SELECT * FROM alkstore.finished_job_details;
+    SELECT alkstore.erase_tenant('a'), alkstore.purge_history('batch', 0);
     SELECT * FROM alkstore.sweep_expired('q');
     SELECT alkstore.acquire_lock('l', 'o', 60), alkstore.renew_lock('l', 'o', 60), alkstore.release_lock('l', 'o');
     SELECT alkstore.lead_schedules('o', 60), alkstore.resign_schedules('o');

@@ -213,6 +213,7 @@ LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
 TENANT_VIEWS = {"queue_totals", "tenant_stats"}
 # Every role that can read the schedules view gets these.
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
+DETAIL_VIEWS = {"live_job_details", "dead_job_details", "finished_job_details"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
@@ -220,6 +221,7 @@ GAINED_BY_HAND = {
         "claim_with_capacity",
         "find_claims",
         "queue_settings",
+        "shared_limits",
         "_postponed_parents",
         "active_tenants",
     },
@@ -227,15 +229,19 @@ GAINED_BY_HAND = {
         "outbox_claim_with_capacity",
         "find_claims",
         "queue_settings",
+        "shared_limits",
     },
     "FUNCTION alkstore.ack": {"settle_batch"},
     "FUNCTION alkstore.ack_batch": {"settle_batch"},
     "FUNCTION alkstore.cancel": {"cancel_batch"},
+    "FUNCTION alkstore.set_limit": {"set_shared_limit"},
+    "FUNCTION alkstore.discard": set(),
     "FUNCTION alkstore.heartbeat": set(),
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings"} | TENANT_VIEWS,
+    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings", "shared_limits"}
+    | TENANT_VIEWS,
 }
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
@@ -322,7 +328,7 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
-    views |= {"batches", "get_batch"}
+    views |= DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
@@ -368,9 +374,10 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         "get_batch",
     }
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
-    viewer |= TENANT_VIEWS | {"batches", "get_batch"}
+    viewer |= TENANT_VIEWS | DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
     producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
     operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
+    operator |= {"set_shared_limit", "erase_tenant", "purge_history"}
     scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
     scheduler |= {"trigger_run", "pause_schedule", "resume_schedule"}
     expected = {

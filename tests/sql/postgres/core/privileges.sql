@@ -69,7 +69,7 @@ SELECT is(
     set_schedule,trigger_run,trigger_schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
-  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,get_batch,version}',
+  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_task_name,get_batch,version}',
   '[viewer] a viewer can call get_batch and version, and nothing else; what is private is for the views');
 SELECT is(
   pg_temp.calls('operator'),
@@ -77,7 +77,7 @@ SELECT is(
     SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
     UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
     UNION SELECT unnest('{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,reschedule,set_history,set_dead_notice,
-      unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
+      set_shared_limit,erase_tenant,purge_history,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
     ORDER BY 1),
   '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume, set limits and unsubscribe');
 SELECT is(
@@ -97,13 +97,13 @@ SELECT is(
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedule_status,schedules}'::text[]) v
     UNION ALL
-    SELECT 'worker SELECT relation ' || v FROM unnest('{_postponed_parents,child_jobs,limit_usage,limits,queue_settings}'::text[]) v
+    SELECT 'worker SELECT relation ' || v FROM unnest('{_postponed_parents,child_jobs,limit_usage,limits,queue_settings,shared_limits}'::text[]) v
     UNION ALL
     SELECT 'producer SELECT relation child_jobs'
     UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
     ORDER BY 1),
-  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, four for scheduler and worker, and one for producer');
+  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, five for scheduler and worker, and one for producer');
 SELECT is(ARRAY(SELECT pg_temp.rights(0)), '{}', '[privileges] no grant gives PUBLIC anything');
 
 -- The same, tried.
@@ -154,9 +154,9 @@ SELECT is(
       LATERAL (SELECT pg_temp.tried(r, format('SELECT * FROM %s', c.oid::regclass))) tried (answer)
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'v' AND c.relname !~ '^_' AND tried.answer <> CASE
       WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedule_status', 'schedules')
-        OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings')
+        OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings', 'shared_limits')
         OR r IN ('producer', 'worker') AND c.relname = 'child_jobs' THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, five the scheduler, four the worker, one the producer, and nobody else');
+  '{}', '[viewer] the views answer viewer and operator, five the scheduler, five the worker, one the producer, and nobody else');
 SELECT is(
   ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
   '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');
