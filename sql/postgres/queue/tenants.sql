@@ -7,13 +7,42 @@
 -- The names of a queue's tenants sort from `<queue>/tenant=` to below `<queue>/tenant>`. The recursive queries are skip scans of
 -- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs.
 --
--- Changes: _prune_inherited_limits deletes rows of _queue_limit. The other functions change nothing.
+-- Changes: _prune_inherited_limits deletes rows of _queue_limit, and active_tenants may change `ready` in _job.
 -- Locks: _prune_inherited_limits takes the advisory locks of the prefix and of up to 500 tenants until commit, without waiting.
+--   active_tenants may lock expired rows of _job in ID order, and skips locked ones.
 
 -- Returns the base queue of a tenant's queue, and any other name unchanged.
 CREATE OR REPLACE FUNCTION alkstore._base_queue(queue text) RETURNS text
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT split_part(queue, '/tenant=', 1) $$;
+
+-- Does what _put_aside (walk.sql) does, for tenants whose ready and due jobs have all expired. No worker claims from those, so every
+-- listing would read the jobs again. Up to 100 jobs are not worth a write, and one call changes at most 10,000.
+CREATE OR REPLACE FUNCTION alkstore._put_tenants_aside(names text[], moment timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  ids bigint[];
+  isolation text := current_setting('transaction_isolation');
+BEGIN
+  IF current_setting('transaction_read_only')::boolean OR isolation <> 'read committed' THEN  -- a write could fail the listing
+    RETURN;
+  END IF;
+  ids := ARRAY(
+    SELECT j.id FROM alkstore._job j WHERE j.queue = ANY (names) AND j.ready
+    UNION ALL
+    SELECT j.id FROM alkstore._job j WHERE j.queue = ANY (names) AND NOT j.ready AND j.due_at <= moment
+    LIMIT 10000);
+  IF cardinality(ids) > 100 THEN
+    isolation := alkstore._pin_shard(isolation);
+    UPDATE alkstore._job j SET ready = NULL
+    WHERE j.id = ANY (ARRAY(
+      -- IS TRUE keeps the planner from choosing the index of expires_at.
+      SELECT e.id FROM alkstore._job e WHERE e.id = ANY (ids) AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
+      ORDER BY e.id
+      FOR UPDATE SKIP LOCKED));
+  END IF;
+END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -26,6 +55,9 @@ DECLARE
   first text := greatest(queue || '/tenant=' COLLATE "C", after || chr(1));
   bound text := queue || '/tenant>';
   paused text[] := '{}'::text[];
+  candidates text[];
+  doubtful text[];  -- the candidates whose first job has expired
+  expired text[] := '{}'::text[];  -- the candidates that have only expired jobs
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
   n := alkstore._check_option('n', n, 1);
@@ -38,34 +70,41 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
-  RETURN QUERY
-  WITH RECURSIVE ready (name) AS (
-    (SELECT j.queue FROM alkstore._job j
-     WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-     ORDER BY j.queue LIMIT 1)
-    UNION ALL
-    SELECT f.queue FROM ready r, LATERAL (
-      SELECT j.queue FROM alkstore._job j
-      WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-      ORDER BY j.queue LIMIT 1) f
-  ), due (name, due_at) AS (
-    (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
-     ORDER BY j.queue, j.due_at LIMIT 1)
-    UNION ALL
-    SELECT f.queue, f.due_at FROM due d, LATERAL (
-      SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
-      ORDER BY j.queue, j.due_at LIMIT 1) f
-  )
-  (SELECT r.name FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
-  UNION
-  (SELECT d.name FROM due d
-   WHERE d.due_at <= moment AND d.name <> ALL (paused) AND (
-     SELECT true FROM alkstore._job j
-     WHERE j.queue = d.name AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-     ORDER BY j.due_at LIMIT 1)
-   LIMIT n)
-  ORDER BY 1 LIMIT n;
+  LOOP
+    -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
+    WITH RECURSIVE ready (name, expires_at) AS (
+      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment
+       ORDER BY j.queue LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.expires_at FROM ready r, LATERAL (
+        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment
+        ORDER BY j.queue LIMIT 1) f
+    ), due (name, due_at, expires_at) AS (
+      (SELECT j.queue, j.due_at, j.expires_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
+       ORDER BY j.queue, j.due_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.due_at, f.expires_at FROM due d, LATERAL (
+        SELECT j.queue, j.due_at, j.expires_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
+        ORDER BY j.queue, j.due_at LIMIT 1) f
+    )
+    SELECT coalesce(array_agg(c.name ORDER BY c.name), '{}'), array_agg(c.name) FILTER (WHERE c.has_expired) INTO candidates, doubtful
+    FROM (
+      SELECT t.name, bool_and((t.expires_at < moment) IS TRUE) AS has_expired
+      FROM (
+        (SELECT r.name, r.expires_at FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
+        UNION ALL
+        (SELECT d.name, d.expires_at FROM due d WHERE d.due_at <= moment AND d.name <> ALL (paused) LIMIT n)) t
+      GROUP BY t.name ORDER BY t.name LIMIT n) c;
+    doubtful := ARRAY(SELECT d.name FROM unnest(doubtful) d (name) WHERE NOT alkstore._has_backlog(d.name, moment));
+    expired := expired || doubtful;
+    RETURN QUERY SELECT c.name FROM unnest(candidates) c (name) WHERE c.name NOT IN (SELECT unnest(doubtful));
+    EXIT WHEN doubtful = '{}' OR cardinality(candidates) IS DISTINCT FROM n;
+    first := candidates[n] || chr(1);  -- fill the rest of the page
+    n := cardinality(doubtful)::bigint;
+  END LOOP;
+  IF expired <> '{}' THEN
+    PERFORM alkstore._put_tenants_aside(expired, moment);
+  END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.active_tenants(text, text, bigint) IS
 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
@@ -81,48 +120,55 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.active_tenants(''emails'', n => 100);';
 
--- Lists the tenants' queues in which a sweep has something to do.
-CREATE OR REPLACE FUNCTION alkstore._unswept_tenants(queue text, moment timestamptz) RETURNS text[]
+-- Examines the first `size` names from `first` to below `bound` that have rows for a sweep, now or later. `names` lists those in which
+-- a sweep has something to do now. `rest` is where the next page starts, or NULL after the last page.
+CREATE OR REPLACE FUNCTION alkstore._unswept_page(first text, bound text, size bigint, moment timestamptz, OUT names text[], OUT rest text)
 LANGUAGE plpgsql STABLE
-SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
-DECLARE
-  first text := queue || '/tenant=';
-  bound text := queue || '/tenant>';
 BEGIN
-  RETURN ARRAY(
-    WITH RECURSIVE expiring (name, due) AS (
-      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
-       ORDER BY j.queue, j.expires_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
-        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
-        ORDER BY j.queue, j.expires_at LIMIT 1) f
-    ), dead (name, due) AS (
-      (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
-       ORDER BY d.queue, d.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM dead e, LATERAL (
-        SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
-        ORDER BY d.queue, d.prune_at LIMIT 1) f
-    ), history (name, due) AS (
-      (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
-       ORDER BY a.queue, a.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM history e, LATERAL (
-        SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
-        ORDER BY a.queue, a.prune_at LIMIT 1) f
-    ), batch (name, due) AS (
-      (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
-       ORDER BY b.queue, b.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM batch e, LATERAL (
-        SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
-        ORDER BY b.queue, b.prune_at LIMIT 1) f
-    )
-    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history UNION ALL TABLE batch) t
-    WHERE t.due < moment ORDER BY 1);
+  WITH RECURSIVE expiring (name, due) AS (
+    (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
+     ORDER BY j.queue, j.expires_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
+      SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
+      ORDER BY j.queue, j.expires_at LIMIT 1) f
+  ), dead (name, due) AS (
+    (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
+     ORDER BY d.queue, d.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM dead e, LATERAL (
+      SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
+      ORDER BY d.queue, d.prune_at LIMIT 1) f
+  ), history (name, due) AS (
+    (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
+     ORDER BY a.queue, a.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM history e, LATERAL (
+      SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
+      ORDER BY a.queue, a.prune_at LIMIT 1) f
+  ), batch (name, due) AS (
+    (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
+     ORDER BY b.queue, b.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM batch e, LATERAL (
+      SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
+      ORDER BY b.queue, b.prune_at LIMIT 1) f
+  )
+  SELECT coalesce(array_agg(p.name ORDER BY p.name) FILTER (WHERE p.due < moment), '{}'), CASE WHEN count(*) = size THEN max(p.name) || chr(1) END
+  INTO names, rest
+  FROM (
+    SELECT t.name, min(t.due) AS due
+    FROM (
+      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)) t
+    GROUP BY t.name ORDER BY t.name LIMIT size) p;
 END $$;
+
+-- Only used by sweeps that are blocked during an upgrade from 0.12 or 0.13, and resume with their old function body.
+CREATE OR REPLACE FUNCTION alkstore._unswept_tenants(queue text, moment timestamptz) RETURNS text[]
+LANGUAGE sql STABLE
+AS $$ SELECT p.names FROM alkstore._unswept_page(queue || '/tenant=', queue || '/tenant>', NULL, moment) p $$;
 
 -- True if a claim would find a job if the queue had no limit and were not paused.
 CREATE OR REPLACE FUNCTION alkstore._has_backlog(queue text, moment timestamptz) RETURNS boolean
@@ -141,25 +187,28 @@ END $$;
 
 -- Deletes the inherited limits that a claim could create again without loss, because they hold no claim and delay no job. Each
 -- needs its advisory lock, so one transaction at a time deletes at most 500. More could fill the server's lock table.
+-- A tenant with more than 100 delayed jobs keeps a concurrency limit, because the claim that copies one reads them all.
 CREATE OR REPLACE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE
-SET enable_seqscan = off SET jit = off
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   prefix text := queue || '/tenant=';
   bound text := queue || '/tenant>';
   name text;
   claims bigint[];
+  has_slots boolean;
   limit_row tid;
   locks int := 0;
 BEGIN
-  FOR name, claims, limit_row IN
-    SELECT l.queue, l.held, l.ctid FROM alkstore._queue_limit l
+  FOR name, claims, has_slots, limit_row IN
+    SELECT l.queue, l.held, l.concurrency IS NOT NULL, l.ctid FROM alkstore._queue_limit l
     WHERE l.queue > prefix AND l.queue < bound AND l.inherited
       AND (l.rate IS NULL OR l.next_tick <= date_part('epoch', moment)::bigint * l.rate)
     ORDER BY l.queue
   LOOP
     CONTINUE WHEN EXISTS (SELECT FROM alkstore._job j WHERE j.id = ANY (claims) AND j.claim_expires_at IS NOT NULL);
+    CONTINUE WHEN has_slots AND (SELECT true FROM alkstore._job j WHERE j.queue = name AND NOT j.ready ORDER BY j.due_at OFFSET 100 LIMIT 1);
     EXIT WHEN locks = 500 OR NOT pg_try_advisory_xact_lock(alkstore._limit_key(prefix));
     CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
     locks := locks + 1;
