@@ -146,8 +146,13 @@ class AppHistory:
         call = request.call
         if call.name == "continue_with":
             job = self.jobs.get(call.arguments["id"])
-            return bool(call.result) or (job is not None and job.acked(call.name) is call)
-        if call.happened is not None:
+            if call.result or job is None or job.acked(call.name) is not call:
+                return bool(call.result)
+            while job and not job.named("cancel_batch"):
+                job = job.parent
+            if job is None:  # In a cancelled batch, the call acks without enqueuing.
+                return True
+        elif call.happened is not None:
             return call.happened
         first_token = call.arguments["plans"][0][0]
         return first_token in self.marks or bool(self.by_token.get(first_token))
