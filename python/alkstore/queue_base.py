@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Coroutine, Iterable, Mapping
 from datetime import datetime
+from functools import partial
 from typing import Any, Generic, TypedDict, Unpack, overload
 
 from .calls import Call, Calls, Execute, Operation, batches
@@ -19,6 +20,7 @@ from .calls.arguments import (
     queue_argument,
     tenant_prefix,
     unix_seconds,
+    whole_seconds,
     whole_seconds_or_none,
     with_syntax_errors,
 )
@@ -294,7 +296,7 @@ class QueueBase(Generic[Tx]):
                 seconds, so a sliding second can see up to twice the rate.
             per_s: The period of `rate`, rounded up to whole seconds. The default is 1.
             per_tenant: Set the limits that each tenant of the queue has, unless it has its own.
-                The queue's other limits apply only to its jobs without a tenant.
+                Otherwise they cover only jobs without a tenant; see `Queue.set_shared_limit()`.
 
         Returns:
             False if the queue already had these limits.
@@ -302,13 +304,15 @@ class QueueBase(Generic[Tx]):
         Raises:
             InvalidOption: A value is out of range, or `per_s` is given without `rate`.
         """
-        return self._calls.boolean(
-            "set_limit",
-            queue=tenant_prefix(self._queue) if per_tenant else self._queue,
-            concurrency=integer_or_none("concurrency", concurrency),
-            rate=integer_or_none("rate", rate),
-            per_s=whole_seconds_or_none("per_s", per_s),
-        ).within(tx)
+        queue = tenant_prefix(self._queue) if per_tenant else self._queue
+        return self._set_limit("set_limit", queue, concurrency, rate, per_s).within(tx)
+
+    def _set_limit(
+        self, call: str, queue: str, slots: int | None, rate: int | None, per_s: Duration | None
+    ) -> Call[bool]:
+        slots, rate = integer_or_none("concurrency", slots), integer_or_none("rate", rate)
+        per_s = whole_seconds_or_none("per_s", per_s)
+        return self._calls.boolean(call, queue=queue, concurrency=slots, rate=rate, per_s=per_s)
 
     @call_method
     def get_limit(self, *, per_tenant: bool = False, tx: Tx | None = None) -> Call[Limit | None]:
@@ -335,6 +339,16 @@ class QueueBase(Generic[Tx]):
         """
         keep_s = whole_seconds_or_none("keep_s", keep_s)
         return self._calls.boolean("set_history", queue=self._queue, keep_s=keep_s).within(tx)
+
+    @call_method
+    def purge_history(self, older_than_s: Duration, *, tx: Tx | None = None) -> Operation[int]:
+        """Delete this queue's and its tenants' history of at least this age, or all of it with 0.
+
+        Returns the number of deleted records. It works in steps, like `Queue.cancel_batch()`.
+        """
+        age_s = whole_seconds("older_than_s", older_than_s)
+        step = partial(self._calls.erase, "purge_history", queue=self._queue, older_than_s=age_s)
+        return batches.all_steps(self._calls, step, tx, "history records: purge them again")
 
     @call_method
     def set_dead_notice(self, notice_queue: str | None, *, tx: Tx | None = None) -> Call[bool]:

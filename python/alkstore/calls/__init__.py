@@ -218,14 +218,17 @@ class Calls(Protocol):
     def cancel_batch(self, queue: str, job_id: int, n: int | None) -> Call[tuple[int, bool]]:
         """Run one step, and return (cancelled, done)."""
 
+    def erase(self, name: str, n: int, **arguments: str | int) -> Call[tuple[int, bool]]:
+        """Run one step of `erase_tenant` or `purge_history`, and return (deleted, done)."""
+
     def sweep_expired(self, queue: str, n: int | None) -> Call[tuple[int, int]]:
         """Return the numbers of expired and pruned jobs."""
 
     def next_due(self, queue: str) -> Call[int | None]:
         """Return the Unix time at which a claim will next find a job, or None."""
 
-    def limits(self, queue: str) -> Call[Rows]:
-        """Return a (concurrency, rate, per_s) row if the queue has a limit."""
+    def limits(self, queue: str, view: str = "limits") -> Call[Rows]:
+        """Return a (concurrency, rate, per_s) row if the queue has a limit in this view."""
 
     def queue_settings(self) -> Call[Rows]:
         """Return a (queue, history_s, notice_queue) row for each queue that has a setting."""

@@ -177,17 +177,19 @@ def tenant_prefix(queue: str) -> str:
 
 def tenant_queue_name(queue: str, tenant: str | int | UUID) -> str:
     """Return the name of a tenant's queue, and check that the tenant fits into it."""
+    prefix = tenant_prefix(queue)
+    return prefix + sized_name("tenant", tenant_text(tenant), max(0, 255 - len(prefix.encode())))
+
+
+def tenant_text(tenant: str | int | UUID) -> str:
     if isinstance(tenant, bool) or not isinstance(tenant, str | int | UUID):
         raise InvalidName(
             "invalid_name: tenant must be a string, an integer or a UUID, not "
             f"{short_repr(tenant)}: pass the tenant's ID"
         )
     if isinstance(tenant, int):
-        tenant = str(int(tenant))  # the text of an enum's member may be its name
-    elif isinstance(tenant, UUID):
-        tenant = str(tenant)
-    prefix = tenant_prefix(queue)
-    return prefix + sized_name("tenant", tenant, max(0, 255 - len(prefix.encode())))
+        return str(int(tenant))  # the text of an enum's member may be its name
+    return str(tenant) if isinstance(tenant, UUID) else str.__str__(name_text("tenant", tenant))
 
 
 def split_tenant(queue: str) -> tuple[str, str | None]:

@@ -15,6 +15,7 @@ from ..errors import Busy
 from . import Call, Calls, Execute, Operation, Script
 
 T = TypeVar("T")
+Step = Callable[[int], Call[tuple[int, bool]]]  # takes n, and returns (deleted, done)
 
 BATCH_SIZE = 1000
 LOCKED_TIMEOUT_S = 30.0  # the holder of a lock may be waiting for the caller's own transaction
@@ -66,42 +67,40 @@ def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) 
     return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
 
 
-def cancel_batch(calls: Calls, execute: Execute, queue: str, job_id: int) -> Iterator[int]:
-    """Cancel a parent and its descendants. Yields how many jobs each step deleted, even if 0."""
-    for cancelled, done in in_batches(
-        calls, lambda n: execute(calls.cancel_batch(queue, job_id, n)), lambda _: BATCH_SIZE
-    ):
-        yield cancelled
+def in_steps(calls: Calls, execute: Execute, step: Step) -> Iterator[int]:
+    """Repeat `step` until it is done. Yields how many rows each step deleted, even if 0."""
+    for deleted, done in in_batches(calls, lambda n: execute(step(n)), lambda _: BATCH_SIZE):
+        yield deleted
         if done:
             return
-        time.sleep(0 if cancelled else _LOCKED_PAUSE_S)
+        time.sleep(0 if deleted else _LOCKED_PAUSE_S)
 
 
-def cancel_whole_batch(calls: Calls, queue: str, job_id: int, tx: object) -> Operation[int]:
-    """Describe all steps of `cancel_batch`. They raise Busy if they stop making progress."""
+def all_steps(calls: Calls, step: Step, tx: object, locked: str) -> Operation[int]:
+    """Describe all steps. Without progress they raise Busy, whose message ends in `locked`."""
     progress_at = time.monotonic()
 
-    def checked(cancelled: int) -> int:
+    def checked(deleted: int) -> int:
         nonlocal progress_at
-        if cancelled:
+        if deleted:
             progress_at = time.monotonic()
         elif time.monotonic() - progress_at > LOCKED_TIMEOUT_S:
-            raise Busy(f"another transaction has locked jobs of batch {job_id}: cancel it again")
-        return cancelled
+            raise Busy(f"another transaction has locked {locked}")
+        return deleted
 
     def in_tx() -> Script[int]:
         total = 0
         while True:
-            cancelled, done = yield calls.cancel_batch(queue, job_id, BATCH_SIZE)
+            deleted, done = yield step(BATCH_SIZE)
             if done:
-                return total + int(cancelled)
-            total += checked(cancelled)
-            if not cancelled and not calls.SINGLE_WRITER:  # time.sleep() could block an event loop
+                return total + int(deleted)
+            total += checked(deleted)
+            if not deleted and not calls.SINGLE_WRITER:  # time.sleep() could block an event loop
                 yield Call(f"SELECT 1 FROM pg_sleep({_LOCKED_PAUSE_S})", (), list)
 
     if tx is not None:
         return Call("", (), len, tx, in_tx)
-    return lambda execute: sum(map(checked, cancel_batch(calls, execute, queue, job_id)))
+    return lambda execute: sum(map(checked, in_steps(calls, execute, step)))
 
 
 def change_in_batches(

@@ -225,7 +225,8 @@ def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:
     target = queue_or_outbox(store, queue)
     if isinstance(target, Outbox):  # its jobs cannot have children
         return apply_to(store, "cancel", [(queue, job_id)])
-    return batches.cancel_batch(store._calls, store._engine.execute, queue, job_id)
+    calls, execute = store._calls, store._engine.execute
+    return batches.in_steps(calls, execute, lambda n: calls.cancel_batch(queue, job_id, n))
 
 
 def _has_children(views: Views) -> bool:
