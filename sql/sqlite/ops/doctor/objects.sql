@@ -7,9 +7,9 @@ FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_attempt", "__alkstore_batch", "__alkstore_cancelled", "__alkstore_child",
     "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_ended_batch",
-    "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_install_error", "__alkstore_job_2",
-    "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload",
-    "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+    "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+    "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
+    "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
     "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_sweep_mark", "__alkstore_swept",
     "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
