@@ -518,3 +518,6 @@ TENANTS = {
         ("(l.rate IS NULL OR l.next_tick <=", "(1 OR l.next_tick <="),
     ),
 }
+
+SHARED_LIMITS = {}
+ERASURE = {}
