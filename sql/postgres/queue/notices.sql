@@ -3,6 +3,15 @@
 -- Changes: _send_notices inserts into _job.
 -- Locks: no existing rows.
 
+-- The regular expression for a notice's payload. The inner part matches a JSON string. A literal backslash would depend on
+-- standard_conforming_strings.
+CREATE OR REPLACE FUNCTION alkstore._notice_form() RETURNS text
+LANGUAGE sql STABLE
+AS $$
+  SELECT format(
+    '^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', format('"(?:[^"%1$s]|%1$s.)*"', repeat(chr(92), 2)))
+$$;
+
 -- Enqueues a notice for each of these dead jobs, unless its payload has the form of a notice. Testing the form instead of the column
 -- `notice` also keeps a forwarded copy from starting a loop.
 CREATE OR REPLACE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
@@ -10,9 +19,7 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  -- Matches a JSON string. A literal backslash would depend on standard_conforming_strings.
-  quoted text := format('"(?:[^"%1$s]|%1$s.)*"', repeat(chr(92), 2));
-  form text := format('^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', quoted);
+  form text := alkstore._notice_form();
   dead record;
 BEGIN
   PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
