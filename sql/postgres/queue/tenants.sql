@@ -79,12 +79,12 @@ BEGIN
       SELECT f.queue, f.expires_at FROM ready r, LATERAL (
         SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment
         ORDER BY j.queue LIMIT 1) f
-    ), due (name, due_at, expires_at) AS (
-      (SELECT j.queue, j.due_at, j.expires_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
+    ), due (name, due_at) AS (
+      (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
        ORDER BY j.queue, j.due_at LIMIT 1)
       UNION ALL
-      SELECT f.queue, f.due_at, f.expires_at FROM due d, LATERAL (
-        SELECT j.queue, j.due_at, j.expires_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
+      SELECT f.queue, f.due_at FROM due d, LATERAL (
+        SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
         ORDER BY j.queue, j.due_at LIMIT 1) f
     )
     SELECT coalesce(array_agg(c.name ORDER BY c.name), '{}'), array_agg(c.name) FILTER (WHERE c.has_expired) INTO candidates, doubtful
@@ -93,7 +93,8 @@ BEGIN
       FROM (
         (SELECT r.name, r.expires_at FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
         UNION ALL
-        (SELECT d.name, d.expires_at FROM due d WHERE d.due_at <= moment AND d.name <> ALL (paused) LIMIT n)) t
+        (SELECT d.name, (SELECT j.expires_at FROM alkstore._job j WHERE j.queue = d.name AND NOT j.ready ORDER BY j.due_at LIMIT 1)
+         FROM due d WHERE d.due_at <= moment AND d.name <> ALL (paused) LIMIT n)) t
       GROUP BY t.name ORDER BY t.name LIMIT n) c;
     doubtful := ARRAY(SELECT d.name FROM unnest(doubtful) d (name) WHERE NOT alkstore._has_backlog(d.name, moment));
     expired := expired || doubtful;

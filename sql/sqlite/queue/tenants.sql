@@ -22,8 +22,8 @@ WHERE instr(q.queue, '/tenant=') AND (SELECT has_backlog FROM __alkstore_backlog
 -- Says whether a claim would find a job if the queue had no limit. next_due.sql explains the column `queues`, and the three probes
 -- correspond to its candidates.
 --
--- Only a claim can take expired jobs out of the first two indexes (promote.sql). More than 100 of them therefore count as a backlog:
--- otherwise no worker would claim, and every listing would read them all.
+-- Only a claim can take expired jobs out of the first two indexes (promote.sql). More than 100 of them therefore count as a tenant's
+-- backlog, here and in next_due. Otherwise no worker would claim, and every listing would read them all.
 CREATE VIEW IF NOT EXISTS __alkstore_backlog_of(queues, has_backlog) AS
 SELECT e.json,
   NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
@@ -32,20 +32,26 @@ SELECT e.json,
     (
       SELECT CASE
         WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
-        ELSE (
-          SELECT count(*) > 100 OR max(expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)) FROM (
-            SELECT j.expires_at FROM __alkstore_job_2 j
-            WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 101))
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
         END
       FROM __alkstore_job_2 head
       WHERE head.queue = e.value AND head.ready = 1 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
     OR (
       SELECT CASE
         WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
-        ELSE (
-          SELECT count(*) > 100 OR max(expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)) FROM (
-            SELECT j.expires_at FROM __alkstore_job_2 j
-            WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 101))
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
         END
       FROM __alkstore_job_2 head
       WHERE head.queue = e.value AND head.ready = 0 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1

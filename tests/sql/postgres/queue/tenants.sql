@@ -1,6 +1,6 @@
 -- What a tenant's queue inherits from its base queue, and active_tenants
 BEGIN;
-SELECT plan(15);
+SELECT plan(18);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -111,6 +111,31 @@ SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', NULL) $$, '0|
 SELECT pg_temp.verdict('[tenant] a sweep of the base queue covers its tenants within one n');
 
 SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q/tenant=', '1', expires_s => 9, dead_letter_retention_s => 99);
+SELECT alkstore.enqueue('q/tenant=a', '1', expires_s => 9, dead_letter_retention_s => 99);
+SELECT alkstore.enqueue('q/tenant=b', '1', expires_s => 5, dead_letter_retention_s => 99);
+SELECT alkstore.enqueue('q/tenant=c', '1', expires_s => 5, dead_letter_retention_s => 99);
+SELECT alkstore.enqueue('q/tenant=d', '1', expires_s => 5, dead_letter_retention_s => 99);
+SELECT pg_temp.advance(6);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '1|0');
+SELECT pg_temp.advance(6);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '1|0');
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.dead_jobs ORDER BY queue $$, 'q/tenant=b', 'q/tenant=c');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 4) $$, '3|0');
+SELECT pg_temp.verdict('[tenant] a batch resumes at the last tenant, and wraps around to the earlier ones');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q/tenant=a', '1', expires_s => 9, dead_letter_retention_s => 99);
+SELECT alkstore.enqueue('q/tenant=b', '1', expires_s => 5, dead_letter_retention_s => 1);
+SELECT pg_temp.advance(6);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 2) $$, '1|0');
+SELECT pg_temp.advance(6);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '1|0');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '0|1');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '0|0');
+SELECT pg_temp.verdict('[batch-size] a sweep visits no more tenants once either count reaches n');
+
+SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q:a', '1', expires_s => 5);
 SELECT alkstore.enqueue('q/tenant', '1', expires_s => 5);
 SELECT alkstore.enqueue('q/tenant>', '1', expires_s => 5);
@@ -178,6 +203,17 @@ SELECT pg_temp.verdict('[active-tenants] the names can be read in pages');
 SELECT throws_ok($$ SELECT alkstore.active_tenants(NULL) $$, 'AK001', NULL, '[active-tenants] the queue is required');
 SELECT throws_ok($$ SELECT alkstore.active_tenants('__alkstore_outbox_o') $$, 'AK001', NULL, '[active-tenants] a reserved name is rejected');
 SELECT throws_ok($$ SELECT alkstore.active_tenants('q', n => 0) $$, 'AK003', NULL, '[active-tenants] n is at least 1');
+
+SELECT pg_temp.fresh();
+SELECT count(alkstore.enqueue('q/tenant=a', '1', expires_s => 5)) FROM generate_series(1, 101);
+SELECT alkstore.enqueue('q/tenant=b', '1', expires_s => 5);
+SELECT alkstore.enqueue('q/tenant=' || t, '1') FROM unnest('{b,c,d}'::text[]) t;
+SELECT pg_temp.advance(6);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.active_tenants('q', n => 2) $$, 'q/tenant=b', 'q/tenant=c');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w') $$, '0');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.active_tenants('q') $$, 'q/tenant=b', 'q/tenant=c', 'q/tenant=d');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', NULL) $$, '102|0');
+SELECT pg_temp.verdict('[active-tenants] a claim finds nothing in a large expired backlog, which is not listed afterwards');
 
 SELECT * FROM finish();
 ROLLBACK;

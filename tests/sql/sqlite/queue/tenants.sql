@@ -160,6 +160,52 @@ INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 5) RETURNING (SELECT e
 INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', NULL) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
 --> 0|0
 
+-- [tenant] a batch resumes at the last tenant, and wraps around to the earlier ones
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=', '1', 9, 99);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=a', '1', 9, 99);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=b', '1', 5, 99);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=c', '1', 5, 99);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=d', '1', 5, 99);
+UPDATE test_clock SET now = now + 6;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 1|0
+UPDATE test_clock SET now = now + 6;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 1|0
+SELECT queue FROM alkstore_dead_jobs ORDER BY queue;
+--> q/tenant=b
+--> q/tenant=c
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 4) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 3|0
+
+-- [batch-size] a sweep visits no more tenants once either count reaches n
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=a', '1', 9, 99);
+INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=b', '1', 5, 1);
+UPDATE test_clock SET now = now + 6;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 2) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 1|0
+UPDATE test_clock SET now = now + 6;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 1|0
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 0|1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 1) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
+--> 0|0
+
+-- [active-tenants] a claim finds nothing in a large expired backlog, which is not listed afterwards
+WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 101)
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) SELECT 'q/tenant=a', '1', 5 FROM number;
+INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q/tenant=b', '1', 5), ('q/tenant=b', '1', NULL);
+UPDATE test_clock SET now = now + 6;
+SELECT next_due FROM alkstore_next_due WHERE queue = 'q/tenant=a';
+--> 1000000006
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w') RETURNING (SELECT count(*) FROM alkstore_claimed);
+--> 0
+SELECT tenant_queue FROM alkstore_active_tenants;
+--> q/tenant=b
+INSERT INTO alkstore_sweep_expired(queue) VALUES ('q') RETURNING (SELECT expired FROM alkstore_swept);
+--> 102
+
 -- [tenant] similar names are not tenants
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q:a', '1', 5);
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q/tenant', '1', 5);
