@@ -1,8 +1,8 @@
-"""Fairness, limits and cost with 10,000 tenants, of which 500 have jobs.
+"""Fairness, limits and cost with 10,000 tenants.
 
-    python -m bench tenants    # about two minutes
+    python -m bench tenants    # about three minutes
 
-A run on both engines rewrites the table in docs/performance.md.
+A run on both engines with the default number of tenants rewrites the table in docs/performance.md.
 """
 
 from __future__ import annotations
@@ -10,9 +10,10 @@ from __future__ import annotations
 import multiprocessing
 import time
 from collections import Counter, defaultdict
-from collections.abc import Iterator, Mapping
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from itertools import accumulate
+from math import inf
 from multiprocessing.queues import SimpleQueue
 from threading import Timer
 from typing import Any, NamedTuple
@@ -21,15 +22,15 @@ import alkstore
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
 
-TENANTS, ACTIVE, LARGE = 10_000, 500, 100_000
+TENANTS = 10_000
 HANDLERS, JOB_S = 50, 0.05
 CONCURRENCY, RATE = 3, 10
-WARM_UP_S, MEASURED_S = 2, 6
-BACKLOGS = {f"tenant {number}": 100 for number in range(ACTIVE)}
+SHARED_CONCURRENCY, SHARED_RATE = 20, 200
+WARM_UP_S, MEASURED_S = 1.5, 3
 
 
 class Run(NamedTuple):
-    tenant: str | None
+    tenant: str | None  # None for the jobs of the queue `other`
     claimed_at: float  # in whole seconds, by which the database counts a rate
     started: float
     ended: float
@@ -38,7 +39,7 @@ class Run(NamedTuple):
 Result = tuple[list[Run], float]  # with the worker's CPU time during the measurement
 
 
-def work(url: str, start: float, results: SimpleQueue[Result]) -> None:
+def work(url: str, queues: Sequence[str], start: float, results: SimpleQueue[Result]) -> None:
     runs: list[Run] = []
     cpu_s: list[float] = []
     stop = alkstore.StopToken()
@@ -55,7 +56,8 @@ def work(url: str, start: float, results: SimpleQueue[Result]) -> None:
     with alkstore.open(url) as store:
         Timer(start - time.time(), lambda: cpu_s.append(time.process_time())).start()
         Timer(start + MEASURED_S - time.time(), finish).start()
-        alkstore.Worker(store, {"q": handle}, concurrency=HANDLERS, tenants=True, stop=stop).run()
+        handlers = dict.fromkeys(queues, handle)
+        alkstore.Worker(store, handlers, concurrency=HANDLERS, tenants=True, stop=stop).run()
     results.put((runs, cpu_s[1] - cpu_s[0]))
 
 
@@ -74,6 +76,7 @@ class Trial:
             for tenant, jobs in backlogs.items():
                 queue.tenant(tenant).enqueue_batch(range(jobs), tx=tx, **job)
         database.vacuum("trial")
+        self.queues = ["q"]
         self.runs: list[Run] = []
         self.cpu_s = 0.0
 
@@ -83,7 +86,7 @@ class Trial:
         self.start = time.time() + WARM_UP_S
         context = multiprocessing.get_context("fork")
         results = context.SimpleQueue()
-        arguments = (self.url, self.start, results)
+        arguments = (self.url, self.queues, self.start, results)
         processes = [context.Process(target=work, args=arguments) for _ in range(workers)]
         for process in processes:
             process.start()
@@ -108,18 +111,101 @@ class Trial:
         return busy_s / MEASURED_S / HANDLERS
 
 
-def prepare(database: Database) -> None:
+def backlogs_of(tenants: int, jobs: int) -> dict[str, int]:
+    return {f"tenant {number}": jobs for number in range(tenants)}
+
+
+def prepare(database: Database, tenants: int) -> None:
     """Leave the limit state of every tenant, as it is before a sweep."""
-    database.create("used")
-    alkstore.install(database.url("used"))
+    database.create("empty")
+    alkstore.install(database.url("empty"))
+    database.create("used", template="empty")
     with alkstore.open(database.url("used")) as store:
         queue = store.queue("q")
         queue.set_limit(concurrency=CONCURRENCY, rate=RATE, per_tenant=True)
         with store.transaction() as tx:
-            for number in range(TENANTS):
-                queue.tenant(f"tenant {number}").enqueue(0, tx=tx)
-        handlers = {"q": lambda job: None}
-        alkstore.Worker(store, handlers, concurrency=HANDLERS, tenants=True, burst=True).run()
+            for tenant in backlogs_of(tenants, 1):
+                queue.tenant(tenant).enqueue(0, tx=tx)
+        drain(store)
+
+
+def drain(store: alkstore.Store) -> None:
+    handlers = {"q": lambda job: None}
+    alkstore.Worker(store, handlers, concurrency=HANDLERS, tenants=True, burst=True).run()
+
+
+def cpu_s_of(database: Database, action: Callable[[], object]) -> float:
+    """Return the CPU time that an action takes in this process and in the database."""
+    server_s, own_s = database.cpu_s(), time.process_time()
+    action()
+    return time.process_time() - own_s + database.cpu_s() - server_s
+
+
+def unit_costs_s(database: Database, tenants: int, repeats: int) -> tuple[float, float]:
+    """Return the CPU time per job and per swept row.
+
+    Each tenant has one of each, so that claims are equally small for any number of tenants. It also
+    has a job that expires later, which every sweep has to pass.
+    """
+    database.create("trial", template="empty")
+    with alkstore.open(database.url("trial")) as store:
+
+        def enqueue(base: str, **job: Any) -> None:
+            with store.transaction() as tx:
+                for tenant in backlogs_of(tenants, 1):
+                    store.queue(base).tenant(tenant).enqueue(0, tx=tx, **job)
+
+        jobs_s = 0.0
+        for _ in range(repeats):
+            enqueue("q")
+            database.vacuum("trial")
+            jobs_s += cpu_s_of(database, lambda: drain(store))
+        bases = [f"swept {number}" for number in range(repeats)]
+        for base in bases:
+            enqueue(base, expires_s=1)
+        expired_at = int(time.time()) + 2
+        for base in bases:
+            enqueue(base, expires_s=3600)
+        database.vacuum("trial")
+        time.sleep(max(0, expired_at - time.time()))
+
+        def sweep() -> None:
+            if any(store.queue(base).sweep_expired() != (tenants, 0) for base in bases):
+                raise SystemExit("A sweep did not find one expired job for each tenant.")
+
+        return jobs_s / tenants / repeats, cpu_s_of(database, sweep) / tenants / repeats
+
+
+def measure_growth(database: Database, tenants: int) -> Iterator[tuple[str, str]]:
+    fewer = tenants // 10
+    baselines, costs = unit_costs_s(database, fewer, 5), unit_costs_s(database, tenants, 1)
+    for unit, baseline_s, cost_s in zip(("job", "swept row"), baselines, costs, strict=True):
+        title = f"CPU time per {unit} with {tenants:,} tenants"
+        yield title, f"{report.short(cost_s * 1e6)} µs"
+        yield f"{title}, as a ratio to {fewer:,}", f"{cost_s / baseline_s:.2f}"
+
+
+def measure_two_queues(database: Database, tenants: int) -> Iterator[tuple[str, str]]:
+    trial = Trial(database, backlogs_of(tenants, 1 + 10_000 // tenants), limited=False)
+    trial.queues.append("other")
+    with alkstore.open(trial.url) as store:
+        store.queue("other").enqueue_batch(range(10_000))
+    runs = [run for run in trial.run().runs if run.started >= trial.start]
+    share = sum(run.tenant is None for run in runs) / len(runs)
+    yield f"Share of a queue without tenants, beside one with {tenants:,}", f"{share:.1%}"
+
+
+def measure_shared_limit(database: Database) -> Iterator[tuple[str, str]]:
+    backlogs = backlogs_of(19, 500) | {"large": 10_000}
+    trial = Trial(database, backlogs, limited=False)
+    with alkstore.open(trial.url) as store:
+        store.queue("q").set_shared_limit(concurrency=SHARED_CONCURRENCY, rate=SHARED_RATE)
+    runs = trial.run(workers=3).runs
+    at_once, per_second = peaks([run._replace(tenant=None) for run in runs])
+    yield "Shared limit: most jobs at once", str(at_once)
+    yield "Shared limit: most claims in a second", str(per_second)
+    jobs = [sum(run.tenant == tenant for run in runs) for tenant in backlogs]
+    yield "Shared limit: fewest and most jobs of a tenant", f"{min(jobs)} to {max(jobs)}"
 
 
 def longest_wait_s(trial: Trial) -> float:
@@ -129,9 +215,9 @@ def longest_wait_s(trial: Trial) -> float:
         for number in range(10):
             enqueued_at[tenant := f"new {number}"] = time.time()
             store.queue("q").tenant(tenant).enqueue(0)
-            time.sleep(0.33)
+            time.sleep(0.13)
     started = {run.tenant: run.started for run in trial.runs}
-    return max(started[tenant] - at for tenant, at in enqueued_at.items())
+    return max(started.get(tenant, inf) - at for tenant, at in enqueued_at.items())
 
 
 def peaks(runs: list[Run]) -> tuple[int, int]:
@@ -143,23 +229,24 @@ def peaks(runs: list[Run]) -> tuple[int, int]:
     return at_once, max(Counter((run.tenant, run.claimed_at) for run in runs).values())
 
 
-def measure(database: Database) -> dict[str, str]:
-    prepare(database)
-    crowded = BACKLOGS | {"large": LARGE}
+def measure(database: Database, tenants: int) -> dict[str, str]:
+    prepare(database, tenants)
+    backlogs = backlogs_of(tenants // 20, 100)
+    crowded = backlogs | {"large": 10 * tenants}
     unlimited, limited = (False, "without limits"), (True, "with limits")
     figures = {}
     for is_limited, title in (unlimited, limited):
         trial = Trial(database, crowded, limited=is_limited)
         figures[f"Longest wait of a new tenant, {title}"] = f"{longest_wait_s(trial):.1f} s"
         figures[f"Handlers busy, {title}"] = f"{trial.busy():.0%}"
-    runs = Trial(database, {"a": LARGE, "b": LARGE}, limited=False).run().runs
+    runs = Trial(database, {"a": 10_000, "b": 10_000}, limited=False).run().runs
     share = sum(run.tenant == "a" for run in runs) / len(runs)
     figures["Share of one of two equal backlogs"] = f"{share:.1%}"
-    few = dict.fromkeys(list(BACKLOGS)[:40], 1000)  # so that the limits are what holds them
+    few = backlogs_of(40, 100)  # so that the limits are what holds them
     at_once, per_second = peaks(Trial(database, few, limited=True).run(workers=3).runs)
     figures["A tenant's most jobs at once, with three workers"] = str(at_once)
     figures["A tenant's most claims in a second, with three workers"] = str(per_second)
-    idle = Trial(database, BACKLOGS, limited=True, delay_s=3600)
+    idle = Trial(database, backlogs, limited=True, delay_s=3600)
     server_cpu_s = 0.0
     with idle.running():
         server_cpu_s -= database.cpu_s()
@@ -167,14 +254,21 @@ def measure(database: Database) -> dict[str, str]:
         server_cpu_s += database.cpu_s()
     cpu = idle.cpu_s / MEASURED_S + server_cpu_s / (MEASURED_S - 0.5)
     figures["Share of a core for an idle worker and the database"] = f"{cpu:.1%}"
+    figures.update(measure_two_queues(database, tenants // 5))
+    figures.update(measure_shared_limit(database))
+    figures.update(measure_growth(database, tenants))
     return figures
 
 
 def main() -> None:
-    args = options.parser(__doc__, engine=True).parse_args()
+    parser = options.parser(__doc__, engine=True)
+    parser.add_argument("--tenants", type=int, default=TENANTS, help=f"({TENANTS})")
+    args = parser.parse_args()
+    if args.tenants < 100:
+        parser.error(f"--tenants {args.tenants} must be at least 100")
     with temporary_databases(args.engine) as databases:
-        columns = {database.title: measure(database) for database in databases}
+        columns = {database.title: measure(database, args.tenants) for database in databases}
     titles = next(iter(columns.values()))
     rows = [[title, *(figures[title] for figures in columns.values())] for title in titles]
     print(text := f"{report.conditions()}.\n\n{report.table(['', *columns], rows)}")
-    report.publish("tenants", text, to_page=not args.engine)
+    report.publish("tenants", text, to_page=not args.engine and args.tenants == TENANTS)
