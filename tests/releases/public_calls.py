@@ -222,6 +222,16 @@ def tenants(store: alkstore.Store) -> None:
     assert queue.set_limit(per_tenant=True)
 
 
+def shared_limits_and_erasure(store: alkstore.Store) -> None:
+    queue = store.queue("erased")
+    assert queue.set_shared_limit(concurrency=1)
+    assert queue.get_shared_limit() == alkstore.Limit(1, None, None)
+    assert queue.set_shared_limit()
+    queue.tenant("leaving").enqueue_batch([1, 2])
+    assert store.erase_tenant("leaving") == 2
+    assert queue.purge_history(0) == 0
+
+
 def notices(store: alkstore.Store) -> None:
     queue = store.queue("reported")
     assert queue.set_dead_notice("reported")
@@ -275,5 +285,6 @@ if __name__ == "__main__":
             schedule_controls(store)
         if version >= [0, 14]:
             cancelled_batches(store)
+            shared_limits_and_erasure(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

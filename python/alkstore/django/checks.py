@@ -13,7 +13,7 @@ from django.db import connections
 
 from ..calls.arguments import public_name, split_tenant
 from ..errors import AlkstoreError
-from ..runner.declarations import NO_LIMIT, QUEUE_ARGUMENTS, job_options
+from ..runner.declarations import QUEUE_ARGUMENTS, job_options, limited_queues
 from .database import alias
 from .declarations import declared_history, declared_limits
 
@@ -126,7 +126,7 @@ def _check_limits(backends: list[Any]) -> Iterator[checks.CheckMessage]:
         hint = "Use a dict such as {'emails': {'concurrency': 3, 'rate': 10, 'per_s': 1}}."
         yield checks.Error(f"{error}.", hint, id="alkstore.E008")
         return
-    limited = (split_tenant(name)[0] for name, limit in limits.items() if limit != NO_LIMIT)
+    limited = (split_tenant(name)[0] for name in limited_queues(limits))
     for queue in dict.fromkeys(limited):
         yield from _check_known(queue, backends, "ALKSTORE_LIMITS has a limit", "alkstore.W009")
 

@@ -14,7 +14,7 @@ from ..errors import AlkstoreError
 from ..job import Limit
 from ..runner.declarations import describe_limited, history_period, limit_name, queue_limit
 
-_LIMIT_KEYS = (*Limit._fields, "per_tenant")
+_LIMIT_KEYS = (*Limit._fields, "per_tenant", "shared")
 
 
 def declared_limits() -> dict[str, Limit]:
@@ -25,7 +25,7 @@ def declared_limits() -> dict[str, Limit]:
     limits: dict[str, Limit] = {}
     for queue, entry in declared.items():
         setting = f"ALKSTORE_LIMITS[{queue!r}]"
-        # A list holds the queue's own limit and the one for each of its tenants.
+        # A list holds limits of different kinds: plain, per tenant and shared.
         for values in entry if isinstance(entry, list | tuple) and entry else [entry]:
             name, limit = _limit(setting, queue, values)
             if limits.setdefault(name, limit) != limit:
@@ -46,7 +46,8 @@ def _limit(setting: str, queue: str, values: object) -> tuple[str, Limit]:
             )
     with _validating(setting):
         arguments = dict(values)
-        return limit_name(queue, arguments.pop("per_tenant", False)), queue_limit(**arguments)
+        name = limit_name(queue, arguments.pop("per_tenant", False), arguments.pop("shared", False))
+        return name, queue_limit(**arguments)
 
 
 def declared_history() -> dict[str | None, int | None]:

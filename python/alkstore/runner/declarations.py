@@ -51,6 +51,7 @@ _MAX_RATE = 1_000_000
 
 NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
 NO_LIMIT = Limit(None, None, None)
+_SHARED = "__alkstore_shared_"  # no public queue name starts with this
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 _SUPPLIED = object()  # the default of a parameter that a decorator supplies by keyword
@@ -129,20 +130,44 @@ def queue_limit(
     return Limit(concurrency, None, None)
 
 
-def limit_name(queue: str, per_tenant: object) -> str:
-    """Return the name under which the database stores a queue's limit, or that of its tenants."""
-    if not isinstance(per_tenant, bool):
+def limit_name(queue: str, per_tenant: object, shared: object) -> str:
+    """Return the name that identifies a declared limit. `limit_call` says how to store it."""
+    for option, value in (("per_tenant", per_tenant), ("shared", shared)):
+        if not isinstance(value, bool):
+            raise InvalidOption(
+                f"invalid_option: {option} must be True or False, not {short_repr(value)}: pass "
+                "the limit as concurrency or rate"
+            )
+    if per_tenant and shared:
         raise InvalidOption(
-            f"invalid_option: per_tenant must be True or False, not {short_repr(per_tenant)}: pass "
-            "the limit as concurrency or rate"
+            "invalid_option: a limit cannot be both per_tenant and shared: declare two limits"
         )
-    if not per_tenant:
-        return public_name("queue", queue)
-    return tenant_prefix(public_name("queue", queue, 254 - len(tenant_prefix(""))))
+    if per_tenant:
+        return tenant_prefix(public_name("queue", queue, 254 - len(tenant_prefix(""))))
+    base, tenant = split_tenant(public_name("queue", queue))
+    if shared and tenant is not None:
+        raise InvalidOption(
+            f"invalid_option: {queue!r} is a tenant's queue, so it cannot have a shared limit: "
+            f"declare it for {base!r}"
+        )
+    return _SHARED + queue if shared else queue
+
+
+def limit_call(name: str) -> tuple[str, str]:
+    """Return the SQL call and its `queue` argument for a result of `limit_name`."""
+    call = "set_shared_limit" if name.startswith(_SHARED) else "set_limit"
+    return call, name.removeprefix(_SHARED)
+
+
+def limited_queues(limits: Mapping[str, Limit]) -> list[str]:
+    """Return the `queue` argument of each declared limit that has values."""
+    return [limit_call(name)[1] for name, limit in limits.items() if limit != NO_LIMIT]
 
 
 def describe_limited(name: str) -> str:
     """Describe a result of `limit_name` for a message."""
+    if name.startswith(_SHARED):
+        return f"queue {name.removeprefix(_SHARED)!r} and its tenants together"
     queue, tenant = split_tenant(name)
     return f"each tenant of queue {queue!r}" if tenant == "" else f"queue {name!r}"
 
@@ -157,12 +182,15 @@ def queue_of(queue: str, tenant: str | int | UUID | None) -> str:
 def check_tenant_limit(limits: Mapping[str, Limit], tenant_queue: str, remedy: str) -> None:
     """Refuse a tenant's job that would bypass its queue's limit. `remedy` has a field `queue`."""
     queue, tenant = split_tenant(tenant_queue)
-    if limits.get(queue, NO_LIMIT) != NO_LIMIT and limits.keys().isdisjoint(
-        (tenant_prefix(queue), tenant_queue)
+    if (
+        limits.get(queue, NO_LIMIT) != NO_LIMIT
+        and limits.get(_SHARED + queue, NO_LIMIT) == NO_LIMIT
+        and limits.keys().isdisjoint((tenant_prefix(queue), tenant_queue))
     ):
         raise InvalidOption(
             f"invalid_option: the job of tenant {short_repr(tenant)} would bypass the limit of "
-            f"queue {queue!r}, which covers only jobs without a tenant: omit the tenant, or add "
+            f"queue {queue!r}, which covers only jobs without a tenant: set its option `shared` to "
+            "True to cover all tenants together, or add "
             f"{remedy.format(queue=queue)} with a concurrency or rate for each tenant (with "
             "neither, tenants are unlimited)"
         )

@@ -18,7 +18,13 @@ log = logging.getLogger("alkstore")
 
 Declared: TypeAlias = dict[tuple[str, str], Any]  # values by call and queue
 
-_SUBJECTS = {"set_limit": "limit", "set_history": "history", "set_dead_notice": "notice queue"}
+LIMIT_VIEWS = {"set_limit": "limits", "set_shared_limit": "shared_limits"}  # by call
+_SUBJECTS = {
+    "set_limit": "limit",
+    "set_shared_limit": "shared limit",
+    "set_history": "history",
+    "set_dead_notice": "notice queue",
+}
 
 
 class Change(NamedTuple):
@@ -31,7 +37,7 @@ class Change(NamedTuple):
 
     def __str__(self) -> str:
         values = [literal(self.value)]
-        if self.call == "set_limit":
+        if self.call in LIMIT_VIEWS:
             values = [f"{name} => {value}" for name, value in self.value._asdict().items() if value]
         return f"{self.call}({', '.join([literal(self.queue), *values])})"
 
@@ -57,29 +63,34 @@ class Change(NamedTuple):
         return base in bases if tenant == "" else self.queue in served or base in served
 
     def apply(self, store: Store) -> None:
-        if self.call == "set_limit":
-            store.queue(self.queue).set_limit(**self.value._asdict())
+        if self.call in LIMIT_VIEWS:
+            getattr(store.queue(self.queue), self.call)(**self.value._asdict())
         else:
             getattr(store.queue(self.queue), self.call)(self.value)
 
     def describe(self) -> str:
-        if self.call == "set_limit":
-            return f"{describe_limit(self.queue, self.value)} (was: {_limit_text(self.stored)})"
+        if self.call in LIMIT_VIEWS:
+            return f"{describe_limit(*self.item, self.value)} (was: {_limit_text(self.stored)})"
         return f"stored a queue setting: {self}"
 
 
 def differing(store: Store, declared: Declared) -> list[Change]:
     """Compare declared values with the database. A worker's role may read but not change them."""
     stored: Declared = {
-        (call, queue): store.queue(queue).get_limit() or NO_LIMIT
+        (call, queue): _stored_limit(store, call, queue) or NO_LIMIT
         for call, queue in declared
-        if call == "set_limit"
+        if call in LIMIT_VIEWS
     }
     if len(stored) < len(declared):
         for queue, keep_s, notice_queue in store._execute(store._calls.queue_settings):
             stored |= {("set_history", queue): keep_s, ("set_dead_notice", queue): notice_queue}
     changes = (Change(*item, value, stored.get(item)) for item, value in declared.items())
     return [change for change in changes if change.value != change.stored]
+
+
+def _stored_limit(store: Store, call: str, name: str) -> Limit | None:
+    queue = store.queue(name)
+    return queue.get_limit() if call == "set_limit" else queue.get_shared_limit()
 
 
 @dataclass
@@ -151,9 +162,11 @@ def _not_inheriting(queues: list[str]) -> list[str]:
     ]
 
 
-def describe_limit(queue: str, limit: Limit) -> str:
+def describe_limit(call: str, queue: str, limit: Limit) -> str:
     base, tenant = split_tenant(queue)
     name = f"{base}, per tenant" if tenant == "" else queue
+    if call == "set_shared_limit":
+        name += ", shared with its tenants"
     return f"queue {name}: {_limit_text(limit)}"
 
 

@@ -12,14 +12,14 @@ from ..calls.arguments import split_tenant
 from ..engines.retries import retry
 from ..errors import AlkstoreError
 from ..stop import StopToken
-from .declarations import NO_LIMIT
+from .declarations import NO_LIMIT, limit_call, limited_queues
 from .description import Application
 from .grants import READ_SCHEDULES, Role
 from .periodic import register
 from .planning import schedule_arguments
 from .roster import Roster, digest
 from .schedule_rows import DECLARATION_START, Declaration, StoredSchedule, stored_schedules
-from .settings import Change, Declared, describe_limit, differing
+from .settings import LIMIT_VIEWS, Change, Declared, describe_limit, differing
 from .upkeep import optional_transaction
 
 log = logging.getLogger("alkstore")
@@ -37,7 +37,7 @@ class Startup:
         self.role = Role()
         self.roster = Roster(application.store, application.name)
         self.settings: Declared = {
-            ("set_limit", queue): limit for queue, limit in application.limits.items()
+            limit_call(name): limit for name, limit in application.limits.items()
         }
         self.settings |= application.settings.declared(application.queues, served)
         declarations = (Declaration.of(application.name, task) for task in application.periodic)
@@ -99,7 +99,7 @@ class Startup:
     def _warn_of_unknown_queues(self) -> None:
         application = self.application
         history = application.settings.history_of(())
-        named = [(queue, "a limit") for queue, it in application.limits.items() if it != NO_LIMIT]
+        named = [(queue, "a limit") for queue in limited_queues(application.limits)]
         named += [(queue, "history") for queue, keep_s in history.items() if keep_s is not None]
         for queue, declaration in named if application.lists_all_queues else ():
             base = split_tenant(queue)[0]
@@ -150,8 +150,8 @@ class Startup:
         self._changes = [change for change in changes if change not in refused]
         changed = {change.item for change in changes}
         for (call, queue), limit in readable.items():
-            if call == "set_limit" and limit != NO_LIMIT and (call, queue) not in changed:
-                log.info("%s", describe_limit(queue, limit))
+            if call in LIMIT_VIEWS and limit != NO_LIMIT and (call, queue) not in changed:
+                log.info("%s", describe_limit(call, queue, limit))
 
     def _scheduling_privileges(self) -> list[str]:
         needed = [*self._firing, *(["set_schedule", *READ_SCHEDULES] if self.schedules else [])]
@@ -232,4 +232,4 @@ class _Rollback(Exception):
 
 
 def _view_of(call: str) -> str:
-    return "limits" if call == "set_limit" else "queue_settings"
+    return LIMIT_VIEWS.get(call, "queue_settings")

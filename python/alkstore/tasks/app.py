@@ -11,8 +11,10 @@ from importlib import import_module
 from pathlib import Path
 from types import FrameType
 from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
+from uuid import UUID
 
 from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
+from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
 from ..runner.attempts import current_job
@@ -196,6 +198,26 @@ class App:
         after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
         return await Tree(self._database, calls, after).aenqueue()
 
+    def erase_tenant(self, tenant: str | int | UUID, *, tx: SyncTx | None = None) -> int:
+        """Permanently delete a tenant's jobs, history, schedules and settings in every queue.
+
+        This includes the queues of other apps in the same database. It commits in steps, unless you
+        pass `tx`. If it is interrupted, call it again. It does not stop tasks that are running.
+
+        Returns:
+            The number of deleted rows.
+
+        Raises:
+            InvalidName: `tenant` is empty or has another type.
+            Busy: Other transactions kept the remaining rows locked for 30 seconds.
+        """
+        return self._database.store(tx).erase_tenant(tenant, tx=tx)
+
+    async def aerase_tenant(self, tenant: str | int | UUID, *, tx: AsyncTx | None = None) -> int:
+        """The async version of `App.erase_tenant()`."""
+        store = await self._database.async_store(tx)
+        return await store.erase_tenant(tenant, tx=tx)
+
     def limit(
         self,
         queue: str,
@@ -204,6 +226,7 @@ class App:
         rate: int | None = None,
         per_s: Duration | None = None,
         per_tenant: bool = False,
+        shared: bool = False,
     ) -> None:
         """Declare a queue's limit, which applies to all workers together.
 
@@ -217,15 +240,16 @@ class App:
             rate: How many jobs may start per `per_s` seconds, from 1 to 1,000,000. The database
                 counts whole seconds, so a sliding second can see up to twice the rate.
             per_s: The period of `rate`. The default is one second.
-            per_tenant: Give each tenant of the queue this limit. A queue can have both kinds: the
-                other kind covers only its jobs without a tenant.
+            per_tenant: Give each tenant of the queue this limit.
+            shared: Limit the queue's own jobs and all of its tenants together. With neither option,
+                the limit covers only the jobs without a tenant. A queue can have all three kinds.
 
         Raises:
             InvalidName: The queue name is invalid.
-            InvalidOption: A value is out of range, `per_s` is given without `rate`, or the app
-                already declares a different limit for the queue.
+            InvalidOption: A value is out of range, `per_s` is given without `rate`, `per_tenant` is
+                combined with `shared`, or the app already declares a different limit of this kind.
         """
-        name, limit = limit_name(queue, per_tenant), queue_limit(concurrency, rate, per_s)
+        name, limit = limit_name(queue, per_tenant, shared), queue_limit(concurrency, rate, per_s)
         if (declared := self._limits.setdefault(name, limit)) != limit:
             raise InvalidOption(
                 f"invalid_option: the app already declares {declared} for "

@@ -60,6 +60,44 @@ def test_the_list_names_outboxes_as_the_commands_do(command, store):
     ]
 
 
+def test_a_shared_limit_is_separate_and_is_shown_wherever_it_applies(command, store):
+    def limit(line):
+        return command("limit", *line.split())[1].splitlines()
+
+    store.queue("q").set_limit(concurrency=1)
+    share = "queue q and its tenants share"
+    assert (
+        limit("q --shared --rate 5") == limit("q --shared") == [f"{share} a limit of 5 per second"]
+    )
+    assert limit("")[1:] == ["q           1 at once", "q --shared  5 per second"]
+    for line in ("q", "q --tenant a", "q --per-tenant --rate 9"):
+        assert limit(line)[-1] == "the queue and its tenants share a limit of 5 per second"
+    assert len(limit("q --tenant __alkstore_notices")) == 1
+    row = {"queue": "q", "concurrency": None, "rate": 5, "per_s": 1, "shared": True}
+    for line in ("q --shared --rate 5", "q --shared", ""):
+        assert row in objects("\n".join(limit(f"{line} --json")))
+    for line in ("", "q --tenant a", "q/tenant=a", "q --per-tenant", "q --outbox"):
+        assert command("limit", "--shared", *line.split())[0] == 2
+    assert limit("q --shared --remove") == [f"{share} no limit (was 5 per second)"]
+    assert store.queue("q").get_limit() == (1, None, None)
+
+
+def test_an_override_reports_the_inherited_limit_that_it_replaces(command, store):
+    def override(line):
+        return command("limit", "q", "--tenant", *line.split())[1:]
+
+    store.queue("q").set_limit(concurrency=3, rate=10, per_tenant=True)
+    for tenant in "abc":
+        store.queue("q").tenant(tenant).enqueue(1)
+    assert store.queue("q").tenant("a").claim_one("w")
+    output, warning = override("a --concurrency 20")
+    assert output.endswith("20 at once (was 3 at once and 10 per second, inherited)\n")
+    assert warning.endswith("repeat the command with --rate 10 --per 1s\n")
+    assert override("b --rate 1 --json")[1].endswith("with --concurrency 3\n")
+    assert override("c --remove")[1] == override("c --concurrency 20 --rate 10")[1] == ""
+    assert "inherited" not in override("__alkstore_notices --rate 1")[0]
+
+
 def test_a_misspelled_queue_gets_a_warning(command, store):
     store.queue("emails").enqueue(1)
     for options in ((), ("--remove",), ("--rate", "1")):

@@ -90,10 +90,12 @@ def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
         return command("limit", *arguments)[1].splitlines()
 
     store.queue("q").tenant("a").enqueue(1)
-    note = "this applies only to jobs without a tenant; by default, {} (see --per-tenant)"
+    note = (
+        "this applies only to jobs without a tenant; by default, {} (see --per-tenant and --shared)"
+    )
     assert command("limit", "q", "--rate", "9") == (
         0,
-        f"queue q is limited to 9 per second\n{note.format('tenants have no limit')}\n",
+        f"queue q is limited to 9 per second\n{note.format('tenants have no limit of their own')}\n",
         "",
     )
     assert limit("q", "--per-tenant", "--concurrency", "3") == [
@@ -105,7 +107,7 @@ def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
         "the limit for each tenant applies: 3 at once",
     ]
     assert limit("q", "--tenant", "a", "--concurrency", "5") == [
-        "tenant a of queue q is limited to 5 at once"
+        "tenant a of queue q is limited to 5 at once (was 3 at once, inherited)"
     ]
     assert limit()[2:] == ["q --per-tenant  3 at once", "q/tenant=a      5 at once"]
     assert command("pause", "q", "--tenant", "a") == (0, "paused tenant a of queue q\n", "")

@@ -40,7 +40,7 @@ class Checks(SimpleTestCase):
             assert found(QUEUES=["emails"]) == found(QUEUES=[]) == []
             assert found(BACKEND="missing.Backend") == []
             assert found(QUEUES=["email"]) == ["W009"]
-        both = [{"rate": 10}, {"per_tenant": True, "rate": 2}]
+        both = [{"shared": True, "rate": 10}, {"per_tenant": True, "rate": 2}]
         with override_settings(ALKSTORE_LIMITS={"emails": both}):
             assert (found(QUEUES=["emails"]), found(QUEUES=["email"])) == ([], ["W009"])
         with override_settings(ALKSTORE_LIMITS={"removed": {}}):
@@ -55,6 +55,7 @@ class Checks(SimpleTestCase):
             ({"emails": {"per_s": 60}}, "there is no rate"),
             ({"emails": {"per_tenant": {"rate": 1}}}, "per_tenant must be True or False"),
             ({"emails": [{"rate": 1}, {"concurrency": 1}]}, "has two limits for queue 'emails'"),
+            ({"emails": {"shared": True, "per_tenant": True}}, "declare two limits"),
             ({"emails": []}, "must be a dict, not []"),
             ({"": {"rate": 1}}, "ALKSTORE_LIMITS[''] is invalid"),
             ({7: {"rate": 1}}, "ALKSTORE_LIMITS[7] is invalid"),

@@ -557,6 +557,13 @@ class Tenants(TestCase):
         acme.enqueue("eve")
         assert (run_tasks(fast_forward=True), sent()) == (2, ["eve", "bob"])
 
+    def test_a_tenant_is_erased_in_the_current_transaction(self):
+        store.queue("emails").set_shared_limit(rate=1, per_s=3600)
+        for tenant in ("ada", "bob", "eve"):
+            send.using(tenant=tenant).enqueue(tenant)
+        assert store.erase_tenant("bob") == 1
+        assert (run_tasks(), sent()) == (2, ["ada", "eve"])
+
     def test_a_tenant_cannot_bypass_a_plain_limit(self):
         acme = send.using(tenant="acme")
         with (

@@ -158,9 +158,12 @@ def own_worker():
 def processes():
     hang.enqueue()
     enqueue_in_child.using(tenant="acme").enqueue()
-    with override_settings(ALKSTORE_LIMITS={"default": {"per_tenant": True, "concurrency": 2}}):
+    limits = [{"per_tenant": True, "concurrency": 2}, {"shared": True, "concurrency": 3}]
+    with override_settings(ALKSTORE_LIMITS={"default": limits}):
         call_command("alkstore_worker", "--processes=1", "--burst", "--no-scheduler", "default")
     assert store.queue("default").get_limit(per_tenant=True) == (2, None, None)
+    assert store.queue("default").get_shared_limit() == (3, None, None)
+    store.queue("default").set_shared_limit()
     assert take_notes() == ["en-us UTC"]
     assert [error[:12] for error in take_errors()] == ["TimeoutError"]
 

@@ -27,6 +27,7 @@ def test_the_sql_limits_enqueues_and_lists_a_tenant(store: alkstore.Store, engin
     with store.transaction() as tx:
         assert tx.connection.execute(listing).fetchall() == [("webhooks/tenant=acme",)]
     assert store.queue("webhooks").get_limit(per_tenant=True) == (3, 10, 1)
+    assert store.queue("webhooks").get_shared_limit() == (50, None, None)
     assert enqueued(store, "webhooks") == [{"task": "deliver", "args": [7]}]
 
 
@@ -36,5 +37,6 @@ def test_the_commands_limit_and_pause_tenants(store: alkstore.Store, target: str
         assert cli.main(shlex.split(command)[1:]) == 0
     webhooks = store.queue("webhooks")
     assert webhooks.get_limit(per_tenant=True) == (3, 10, 1)
-    assert webhooks.tenant("acme").get_limit() == (20, None, None)
+    assert webhooks.tenant("acme").get_limit() == (20, 10, 1)
+    assert webhooks.get_shared_limit() == (50, None, None)
     assert (webhooks.resume(), webhooks.tenant("globex").resume()) == (False, True)

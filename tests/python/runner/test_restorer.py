@@ -6,6 +6,7 @@ from contextlib import ExitStack, closing, contextmanager, suppress
 import pytest
 
 from alkstore import Busy, InvalidName, StopToken, Unavailable
+from alkstore.runner import upkeep
 from alkstore.runner.periodic import stored_schedules
 from alkstore.runner.restorer import Restorer
 from alkstore.runner.startup import Startup
@@ -103,6 +104,40 @@ def test_a_crash_is_repaired_long_after_the_announcements_have_expired(store, ve
     clock.advance(30)
     check(old)
     assert state(store) == before
+
+
+def test_a_shared_limit_is_restored_unless_an_operator_has_set_it(store, version, clock):
+    def start_sharing(rate):
+        app = version(1)
+        app.limit("default", shared=True, rate=rate)
+        return start(app)
+
+    queue, old, new = store.queue("default"), start_sharing(1), start_sharing(2)
+    check(old, new)
+    assert queue.get_shared_limit().rate == 2
+    new._roster.leave()
+    check(old)
+    assert queue.get_shared_limit().rate == 1
+    queue.set_shared_limit(rate=9)
+    check(old)
+    assert queue.get_shared_limit().rate == 9
+
+
+def test_workers_do_not_restore_the_schedules_of_an_erased_tenant(store, version, clock):
+    app = version(1)
+    task = app.task(lambda: None, name="report")
+    for key, when in enumerate(["@every 1h", Daily("03:00", "UTC")]):
+        task.using(tenant="acme").schedule(key, when)
+    task.using(tenant="globex").schedule("kept", "@every 1h")
+    worker, seen = start(app), stored_schedules(store)[1]
+    check(worker)
+    assert app.erase_tenant("acme")
+    for name in ("report/0", "report/1"):  # passes that had read them before the erasure
+        upkeep.extend(store, name, seen[name])
+        upkeep.restart(store, name, seen[name])
+    check(worker)
+    app.worker(burst=True).run()
+    assert schedules(store).keys() == seen.keys() - {"report/0", "report/1"}
 
 
 def test_an_operators_values_survive_a_rollback(store, version, clock):

@@ -9,6 +9,7 @@ import pytest
 
 from alkstore import AlkstoreError, InvalidName, InvalidOption, Limit, StopToken
 from alkstore.tasks import App, current_job
+from alkstore.testing import drain
 from tests.python.helpers.waiting import until
 
 
@@ -30,6 +31,8 @@ def declare(app, queue="sms", **limit):
         ({"rate": 1, "per_s": 0}, "per_s must be from 1 to 2147483647"),
         ({"rate": 1, "per_s": "1m"}, "per_s must be"),
         ({"concurrency": 1, "per_s": 60}, "there is no rate"),
+        ({"shared": 10}, "shared must be True or False, not 10"),
+        ({"shared": True, "per_tenant": True}, "declare two limits"),
     ],
 )
 def test_an_invalid_limit_fails_where_it_is_declared(limit, message):
@@ -43,6 +46,11 @@ def test_declaring_checks_the_queue_and_opens_no_database(tmp_path):
     app.limit("sms", rate=10, per_s=1)
     with pytest.raises(InvalidOption, match="already declares"):
         app.limit("sms", concurrency=3)
+    app.limit("sms", shared=True, rate=20)
+    with pytest.raises(InvalidOption, match="queue 'sms' and its tenants together"):
+        app.limit("sms", shared=True, rate=30)
+    with pytest.raises(InvalidOption, match="declare it for 'sms'"):
+        app.limit("sms/tenant=acme", shared=True, rate=1)
     with pytest.raises(InvalidName):
         app.limit("", rate=10)
     assert list(tmp_path.iterdir()) == []
@@ -66,6 +74,37 @@ def test_only_a_declaration_without_values_removes_a_limit(engine_app):
     assert [queue.get_limit() for queue in queues] == [None, Limit(None, 5, 1)]
 
 
+def test_a_shared_limit_covers_tenants_and_is_removed_separately(engine_app, caplog):
+    task, runs = declare(engine_app, shared=True, concurrency=1)
+    engine_app.limit("sms", rate=1000)
+    engine_app.limit("removed", shared=True)
+    removed = engine_app.store.queue("removed")
+    assert removed.set_limit(rate=1)
+    assert removed.set_shared_limit(rate=2)
+    for tenant in ("a", "b", None):
+        task.using(tenant=tenant).enqueue()
+    engine_app.worker(burst=True, concurrency=3).run()
+    assert (runs, caplog.messages) == ([True] * 3, [])
+    assert engine_app.store.queue("sms").get_shared_limit() == Limit(1, None, None)
+    assert (removed.get_limit(), removed.get_shared_limit()) == (Limit(None, 1, 1), None)
+
+
+def test_a_removed_shared_limit_does_not_let_tenants_bypass_a_plain_one(app):
+    task, _ = declare(app, rate=1)
+    app.limit("sms", shared=True)
+    with pytest.raises(InvalidOption, match="set its option `shared`"):
+        task.using(tenant="a").enqueue()
+
+
+def test_drain_ignores_a_shared_limit(store):
+    queue = store.queue("q")
+    queue.set_shared_limit(rate=1, per_s=timedelta(hours=1))
+    for each in (queue, queue.tenant("a"), queue.tenant("b")):
+        each.enqueue_batch([1, 2])
+    assert drain(store, {"q": lambda job: None}) == 6
+    assert queue.get_shared_limit() == Limit(None, 1, 3600)
+
+
 def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
     declare(app, rate=1)
     app.limit("smss", rate=2)
@@ -77,9 +116,10 @@ def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
     assert [app.store.queue(name).get_limit().rate for name in ("sms", "smss")] == [1, 2]
 
 
-def test_a_worker_role_needs_the_limit_to_be_stored(roles, caplog):
+@pytest.mark.parametrize("shared", [False, True])
+def test_a_worker_role_needs_the_limit_to_be_stored(roles, caplog, shared):
     with closing(App(roles.create("worker"))) as app, closing(App(roles.pg_url)) as owner:
-        task, runs = declare(app, "ada's", concurrency=3, rate=10)
+        task, runs = declare(app, "ada's", concurrency=3, rate=10, shared=shared)
         owner.store.queue("ada's").enqueue({"task": task.name})
         with pytest.raises(AlkstoreError, match="grant_operator") as refused:
             app.worker(burst=True, scheduler=False).run()

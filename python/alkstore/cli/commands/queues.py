@@ -3,16 +3,20 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
-from ...calls.arguments import tenant_prefix, whole_seconds_or_none
+from ...calls.arguments import split_tenant, tenant_prefix, whole_seconds_or_none
+from ...job import Limit
 from ...ops import bulk
 from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
 from ...ops.job_search import has_tenants
-from ...ops.views import LIMIT_COLUMNS, Row, base_queue, describe_limit
+from ...ops.views import LIMIT_COLUMNS, Row, Views, base_queue, describe_limit
+from ...runner.declarations import NOTICE_TENANT
+from ...store import Store
 from ..arguments import (
     Subparsers,
     add_command,
@@ -119,6 +123,7 @@ def _register_limit(commands: Subparsers) -> None:
         [
             "alkstore limit emails --concurrency 3 --rate 10",
             "alkstore limit reports --rate 100 --per 1h",
+            "alkstore limit emails --shared --rate 50",
             "alkstore limit webhooks --per-tenant --concurrency 3",
             "alkstore limit webhooks --tenant acme --concurrency 10",
             "alkstore limit emails --remove",
@@ -126,15 +131,21 @@ def _register_limit(commands: Subparsers) -> None:
             "alkstore limit",
         ],
         grant="operator",
-        details="Limits apply to all workers together. Setting a limit replaces all limits of the "
-        "queue. Without options, the command shows the limits of the queue, or of all queues, "
-        "which a viewer may also do.",
+        details="Limits apply to all workers together. Setting a limit replaces both the "
+        "concurrency and the rate, including those that a tenant inherits. A queue's plain, "
+        "per-tenant and shared limits are set and removed separately. Without options, the command "
+        "shows the limits of the queue, or of all queues, which a viewer may also do.",
     )
     add_queue(command, required=False)
     command.add_argument(
         "--per-tenant",
         action="store_true",
         help="show or set the limits of each tenant of QUEUE that has none of its own",
+    )
+    command.add_argument(
+        "--shared",
+        action="store_true",
+        help="show or set the limits of QUEUE and all of its tenants together",
     )
     command.add_argument(
         "--concurrency", type=int, metavar="N", help="run at most N jobs at once (1 to 1000)"
@@ -153,7 +164,9 @@ def _register_limit(commands: Subparsers) -> None:
         metavar="DURATION",
         help="the period of --rate, in whole seconds (default: 1s)",
     )
-    command.add_argument("--remove", action="store_true", help="remove all limits of the queue")
+    command.add_argument(
+        "--remove", action="store_true", help="remove the concurrency and the rate"
+    )
     add_json(command, "one line per queue")
     add_url(command)
 
@@ -178,10 +191,16 @@ def _parse_period(text: str) -> int:
 
 def _limit(options: argparse.Namespace) -> Iterable[str]:
     sets = any(getattr(options, name) is not None for name in LIMIT_COLUMNS)
-    if options.queue is None and (sets or options.remove or options.outbox or options.per_tenant):
+    selects = options.outbox or options.per_tenant or options.shared
+    if options.queue is None and (sets or options.remove or selects):
         raise UsageError("no queue given: pass its name, as in `alkstore limit emails --rate 10`")
     if options.per_tenant and (options.outbox or options.tenant is not None):
         raise UsageError("--per-tenant cannot be combined with --tenant or --outbox")
+    if options.shared and (options.outbox or options.per_tenant or _tenant(options) is not None):
+        raise UsageError(
+            "--shared covers a queue and all of its tenants, so it cannot be combined with a "
+            "tenant, --per-tenant or --outbox"
+        )
     if sets and options.remove:
         raise UsageError(
             "--remove cannot be combined with --concurrency, --rate or --per: "
@@ -196,37 +215,70 @@ def _limit(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _change(options: argparse.Namespace) -> str:
-    with open_store(options) as store:
-        queue = queue_or_outbox(store, options)
-        previous = queue.get_limit(per_tenant=options.per_tenant)
-        changed = queue.set_limit(
-            concurrency=options.concurrency,
-            rate=options.rate,
-            per_s=options.per_s,
-            per_tenant=options.per_tenant,
-        )
-    if not (options.remove and changed):
-        warn_if_unknown_queue(options, always=True)
     limit = {
         "concurrency": options.concurrency,
         "rate": options.rate,
         "per_s": options.rate and (options.per_s or 1),
     }
+    inherited = None
+    with open_store(options) as store:
+        if options.shared:
+            base = store.queue(queue_name(options))
+            previous, changed = base.get_shared_limit(), base.set_shared_limit(**limit)
+        else:
+            queue = queue_or_outbox(store, options)
+            previous = queue.get_limit(per_tenant=options.per_tenant)
+            inherited = None if previous else _inherited_limit(store, options)
+            changed = queue.set_limit(**limit, per_tenant=options.per_tenant)
+    if not (options.remove and changed):
+        warn_if_unknown_queue(options, always=True)
     text = _format_limit(options, limit)
     # An option that is left out removes its limit, which must not go unnoticed.
-    if changed and previous is not None and not options.json:
-        text += f" (was {describe_limit(previous._asdict())})"
-    return text + _tenant_note(options, limit)
+    if changed and (replaced := previous or inherited) and not options.json:
+        text += f" (was {describe_limit(replaced._asdict())}{', inherited' if inherited else ''})"
+    if changed and inherited:
+        _warn_if_dropped(options, inherited)
+    return text + _tenant_note(options, limit) + _shared_note(options)
+
+
+def _inherited_limit(store: Store, options: argparse.Namespace) -> Limit | None:
+    if options.outbox or _tenant(options) in (None, "", NOTICE_TENANT):
+        return None
+    return store.queue(base_queue(queue_name(options))).get_limit(per_tenant=True)
+
+
+def _warn_if_dropped(options: argparse.Namespace, inherited: Limit) -> None:
+    for name, remedy in (
+        ("concurrency", f"--concurrency {inherited.concurrency}"),
+        ("rate", f"--rate {inherited.rate} --per {inherited.per_s}s"),
+    ):
+        if getattr(inherited, name) and getattr(options, name) is None:
+            print(
+                f"alkstore: warning: the per-tenant {name} no longer applies to this tenant; to "
+                f"keep it, repeat the command with {remedy}",
+                file=sys.stderr,
+            )
 
 
 def _show(options: argparse.Namespace) -> str:
     name = _limit_name(options)
     with open_views(options) as views:
-        limits = {row["queue"]: row for row in views.limits()[1]}
+        rows = _shared_limits(views) if options.shared else views.limits()[1]
+    limits = {row["queue"]: row for row in rows}
     if name not in limits:
         warn_if_unknown_queue(options)
     limit = limits.get(name, _NO_LIMIT)
-    return _format_limit(options, limit) + _tenant_note(options, limit)
+    return _format_limit(options, limit) + _tenant_note(options, limit) + _shared_note(options)
+
+
+def _shared_limits(views: Views) -> list[Row]:
+    columns = ("queue", *LIMIT_COLUMNS)
+    rows = views.rows(f"SELECT {', '.join(columns)} FROM alkstore.shared_limits", ())
+    return [dict(zip(columns, row, strict=True), shared=True) for row in rows]
+
+
+def _tenant(options: argparse.Namespace) -> str | None:
+    return split_tenant(queue_name(options))[1]
 
 
 def _limit_name(options: argparse.Namespace) -> str:
@@ -235,18 +287,21 @@ def _limit_name(options: argparse.Namespace) -> str:
 
 def _format_limit(options: argparse.Namespace, limit: Row) -> str:
     if options.json:
-        return json_line({"queue": _limit_name(options), **limit})
-    subject, name = describe_queue(options), queue_name(options)
+        kind = {"shared": True} if options.shared else {}
+        return json_line({"queue": _limit_name(options), **limit, **kind})
+    subject, name, phrase = describe_queue(options), queue_name(options), describe_limit(limit)
+    if options.shared:
+        shared = f"a limit of {phrase}" if phrase else "no limit"
+        return f"{printable(subject)} and its tenants share {shared}"
     if options.per_tenant:
         subject = f"by default, each tenant of {subject}"
     none = "has no limit" if base_queue(name) == name else "has no limit of its own"
-    phrase = describe_limit(limit)
     return f"{printable(subject)} {f'is limited to {phrase}' if phrase else none}"
 
 
 def _tenant_note(options: argparse.Namespace, limit: Row) -> str:
     """Return a further line if the limit does not say what applies to tenants."""
-    if options.json or options.per_tenant:
+    if options.json or options.per_tenant or options.shared or _tenant(options) == NOTICE_TENANT:
         return ""
     name = queue_name(options)
     # A role may be allowed to set limits but not to read the views, and an outbox has no prefix.
@@ -259,29 +314,45 @@ def _tenant_note(options: argparse.Namespace, limit: Row) -> str:
                 return f"\nthe limit for each tenant applies: {inherited}"
         elif inherited or has_tenants(views, name):
             each = (
-                f"each tenant is limited to {inherited}" if inherited else "tenants have no limit"
+                f"each tenant is limited to {inherited}"
+                if inherited
+                else "tenants have no limit of their own"
             )
             return (
                 "\nthis applies only to jobs without a tenant; "
-                f"by default, {each} (see --per-tenant)"
+                f"by default, {each} (see --per-tenant and --shared)"
             )
+    return ""
+
+
+def _shared_note(options: argparse.Namespace) -> str:
+    """Return a further line if a shared limit applies as well."""
+    if options.json or options.shared or _tenant(options) == NOTICE_TENANT:
+        return ""
+    with suppress(*expected_errors()), open_views(options) as views:
+        for row in _shared_limits(views):
+            if row["queue"] == base_queue(queue_name(options)):
+                return f"\nthe queue and its tenants share a limit of {describe_limit(row)}"
     return ""
 
 
 def _list(options: argparse.Namespace) -> Iterable[str]:
     with open_views(options) as views:
-        _, limits = views.limits()
+        shared = _shared_limits(views) if views.can_read("shared_limits") else []
+        limits = sorted([*views.limits()[1], *shared], key=lambda row: row["queue"])
     return format_listing(
         options,
         limits,
         "no queue has a limit",
         (Column("QUEUE", truncate=truncate_middle), Column("LIMIT")),
-        lambda row: [_limit_arguments(row["queue"]), describe_limit(row)],
+        lambda row: [_limit_arguments(row), describe_limit(row)],
     )
 
 
-def _limit_arguments(name: str) -> str:
-    base = base_queue(name)
+def _limit_arguments(row: Row) -> str:
+    name, base = row["queue"], base_queue(row["queue"])
+    if row.get("shared"):
+        return f"{name} --shared"
     is_prefix = base != name and name == tenant_prefix(base)
     return f"{base} --per-tenant" if is_prefix else queue_as_arguments(name)
 
@@ -364,6 +435,8 @@ def _setting(options: argparse.Namespace) -> Iterable[str]:
     setting = _describe_setting(column, value or inherited) + ", as its queue does" * bool(
         inherited
     )
+    if (replaced := previous or values.get(base)) and replaced != (value or inherited):
+        setting += f" (was {format_duration(replaced) if column == 'history_s' else replaced})"
     return [printable(f"{describe_queue(options)} {setting}")]
 
 

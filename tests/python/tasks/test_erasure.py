@@ -1,0 +1,73 @@
+"""`App.erase_tenant` and `Queue.purge_history` repeat their SQL calls until those are done."""
+
+import asyncio
+from contextlib import closing, suppress
+from datetime import timedelta
+from enum import Enum
+from uuid import UUID
+
+import psycopg
+import pytest
+
+from alkstore import Busy, InvalidName, InvalidOption
+from alkstore.calls import batches
+from alkstore.tasks import App
+
+Customer = Enum("Customer", {"ACME": "acme"}, type=str)
+
+
+@pytest.fixture(autouse=True)
+def small_steps(monkeypatch):
+    monkeypatch.setattr(batches, "BATCH_SIZE", 2)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_a_tenant_is_erased_by_the_value_that_enqueued_its_jobs(engine_app, is_async):
+    def erase(tenant):
+        if is_async:
+            return asyncio.run(engine_app.aerase_tenant(tenant))
+        return engine_app.erase_tenant(tenant)
+
+    queue = engine_app.store.queue("q")
+    queue.tenant("kept").enqueue(1)
+    for tenant in ("it's", 0, UUID(int=7), Customer.ACME):
+        queue.tenant(tenant).enqueue_batch(range(5))
+        assert (erase(tenant), erase(tenant)) == (5, 0)
+    for tenant in (None, "", True, 1.5, "a\0"):
+        with pytest.raises(InvalidName, match="tenant"):
+            erase(tenant)
+    assert queue.active_tenants() == ["kept"]
+
+
+def test_an_erasure_rolls_back_with_its_transaction(engine_app):
+    engine_app.store.queue("q").tenant("a").enqueue_batch(range(5))
+    with suppress(KeyError), engine_app.store.transaction() as tx:
+        assert engine_app.erase_tenant("a", tx=tx) == 5
+        raise KeyError
+    assert engine_app.erase_tenant("a") == 5
+
+
+def test_an_erasure_gives_up_on_a_locked_job_and_can_be_repeated(roles, monkeypatch):
+    with closing(App(roles.create("operator"))) as app, psycopg.connect(roles.pg_url) as other:
+        roles.owner.execute("SELECT alkstore.enqueue('q/tenant=a', '1')")
+        other.execute("SELECT alkstore.claim('q/tenant=a', 'w')")
+        monkeypatch.setattr(batches, "LOCKED_TIMEOUT_S", 0.1)
+        with pytest.raises(Busy, match="erase it again"):
+            app.erase_tenant("a")
+        other.commit()
+        monkeypatch.setattr(batches, "LOCKED_TIMEOUT_S", 60)
+        assert app.erase_tenant("a") == 1
+
+
+def test_history_is_purged_by_age(store, clock):
+    queue = store.queue("q")
+    queue.set_history(86400)
+    for each, count in ((queue.tenant("a"), 5), (queue, 1)):
+        clock.advance(3600)
+        each.enqueue_batch(range(count))
+        each.ack_batch(each.claim_batch("w", count))
+    for age in (None, -1, "1h"):
+        with pytest.raises(InvalidOption, match="older_than_s"):
+            queue.purge_history(age)
+    assert store.outbox("q").purge_history(0) == 0
+    assert (queue.purge_history(timedelta(hours=1)), queue.purge_history(0)) == (5, 1)
