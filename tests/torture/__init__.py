@@ -50,6 +50,7 @@ The App round (--app) uses all features on the same jobs, with the same faults a
     app_changes       triggers that log each change of a job, because workers journal no claims
     app_history       joins that log with the journals
     audit_app         the checks, and the features that a round must exercise
+    audit_app_erasure what an erasure leaves behind, and whose history it deletes
     audit_app_batches when parents start, what they see, their counts, and cancel_batch
 
 To add a call, give `Client` a method and a weight in `STEP_WEIGHTS`, or add a behavior to the

@@ -12,6 +12,7 @@ from tests.torture.database import JOB_TABLE, Driver
 
 NOW = {"postgres": "alkstore._now()", "sqlite": "(SELECT now FROM __alkstore_clock)"}
 DEAD_JOB_TABLE = {"postgres": "alkstore._dead_job", "sqlite": "__alkstore_dead_job"}
+HISTORY_TABLE = {"postgres": "alkstore._attempt", "sqlite": "__alkstore_attempt"}
 CHILD_ID = {"postgres": ("alkstore._child", "job_id"), "sqlite": ("__alkstore_child", "id")}
 
 
@@ -21,6 +22,7 @@ class Change(NamedTuple):
     `kind` is added (also by a revive), claimed, extended, released, retried, changed, removed or
     died. A job that dies is removed too. A client adds the kind `mark` before or after a call, and
     `schedule` after it has changed a schedule. The kind `joined` has only the ID of a new child.
+    The kind `purged` is a deleted history record, whose outcome is in `payload`.
     """
 
     number: int
@@ -82,6 +84,10 @@ def start_logging(driver: Driver, engine: str) -> None:
     table, column = CHILD_ID[engine]
     row = f"(kind, id) VALUES ('joined', NEW.{column})"
     driver.script(TRIGGER[engine].format(name="log_join", event="INSERT", table=table, row=row))
+    table = HISTORY_TABLE[engine]
+    row = """(kind, id, queue, attempt, payload, last_error)
+        VALUES ('purged', OLD.job_id, OLD.queue, OLD.attempt, OLD.outcome, OLD.error)"""
+    driver.script(TRIGGER[engine].format(name="log_purge", event="DELETE", table=table, row=row))
 
 
 def mark(driver: Driver, token: str) -> None:

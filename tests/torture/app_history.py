@@ -13,7 +13,7 @@ from typing import Any, NamedTuple
 from tests.model.history import Record
 from tests.model.tenants import MARK
 from tests.torture.app_changes import Change
-from tests.torture.app_tasks import TICK
+from tests.torture.app_tasks import ERASED, TICK
 from tests.torture.journal import Call
 
 
@@ -66,6 +66,10 @@ class Job:
     @property
     def options(self) -> dict[str, Any]:
         return self.request.options if self.request else {}
+
+    @property
+    def is_erasable(self) -> bool:
+        return self.queue.endswith(MARK + ERASED)
 
     def logged(self, *kinds: str) -> list[Change]:
         return [change for change in self.changes if change.kind in kinds]
@@ -122,7 +126,8 @@ class AppHistory:
         self.marks = {change.payload: change.number for change in log if change.kind == "mark"}
         self.schedule_calls = [change for change in log if change.kind == "schedule"]
         self.joined = {change.id for change in log if change.kind == "joined"}
-        self.changes = [c for c in log if c.kind not in ("mark", "schedule", "joined")]
+        self.purged = [change for change in log if change.kind == "purged"]
+        self.changes = [c for c in log if c.kind not in ("mark", "schedule", "joined", "purged")]
         self.requests: dict[str | None, Request] = {}
         self.jobs: dict[int, Job] = {}
         self.by_token: dict[str | None, list[Job]] = defaultdict(list)
@@ -169,7 +174,11 @@ class AppHistory:
             job.changes.append(change)
             if token and job not in self.by_token[token]:
                 self.by_token[token].append(job)
-        for record in map(Record._make, self.final["records"]):
+        purged = [
+            (c.id, c.queue, c.attempt, c.payload, c.last_error, None, 0, 0, 0, None)
+            for c in self.purged
+        ]
+        for record in map(Record._make, [*self.final["records"], *purged]):
             if record.job_id in self.jobs:
                 self.jobs[record.job_id].records.append(record)
         for call in self.calls:

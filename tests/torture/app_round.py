@@ -13,7 +13,7 @@ from tests.model.drivers import JOB_COLUMNS
 from tests.torture import audit_app
 from tests.torture.app_changes import start_logging
 from tests.torture.app_history import token_in
-from tests.torture.app_tasks import DRAINING, TICK
+from tests.torture.app_tasks import DRAINING, ERASED, TICK
 from tests.torture.app_workload import WORKER_ROLES, run_client, run_worker
 from tests.torture.database import Driver, install
 from tests.torture.fault_injector import FaultInjector
@@ -151,7 +151,9 @@ class AppRound(FaultInjector):
     # -- Draining
 
     def finish_cancels(self, driver: Driver) -> None:
-        """Continue the cancels that the clients have left unfinished."""
+        """Continue the erasures and cancels that the clients have left unfinished."""
+        if not driver.erase_tenant(ERASED, 1000)[1]:
+            return
         sql = f"SELECT queue, job_id FROM {self.prefix}batches WHERE state = 'cancelling'"
         for queue, id in driver.run(sql):
             driver.cancel_batch(queue, id, 1000)

@@ -22,12 +22,17 @@ from tests.model.tenants import MARK, base_queue, is_tenant
 from tests.torture.journal import Journal
 
 QUEUES = ("open", "slots", "paced")
-TENANTS = (None, "x", "y")
+ERASED = "z"  # The clients erase this tenant again and again, while it keeps receiving jobs.
+TENANTS = (None, None, "x", "x", "y", "y", ERASED)
 LIMITS = {
     "slots": alkstore.Limit(concurrency=2, rate=None, per_s=None),
     "slots/tenant=": alkstore.Limit(concurrency=1, rate=None, per_s=None),
     "paced": alkstore.Limit(concurrency=None, rate=4, per_s=1),
     "paced/tenant=": alkstore.Limit(concurrency=2, rate=3, per_s=1),
+}
+SHARED_LIMITS = {
+    "slots": alkstore.Limit(concurrency=3, rate=None, per_s=None),
+    "paced": alkstore.Limit(concurrency=None, rate=8, per_s=1),
 }
 BEHAVIOR_WEIGHTS = {"succeed": 60, "continue": 12, "retry": 12, "fail": 8, "snooze": 4}
 DRAINING = "draining"  # Once this file exists, the clients exit and every task succeeds.
@@ -43,6 +48,8 @@ app = App(name="torture")
 app.history(keep_s=2**31 - 1)
 for name, limit in LIMITS.items():
     app.limit(base_queue(name), per_tenant=is_tenant(name), **limit._asdict())
+for name, limit in SHARED_LIMITS.items():
+    app.limit(name, shared=True, **limit._asdict())
 
 
 class Plan(NamedTuple):

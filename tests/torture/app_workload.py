@@ -17,6 +17,7 @@ from tests.torture.app_changes import log_schedule_call, mark
 from tests.torture.app_tasks import (
     DECLARED_SCHEDULE,
     DRAINING,
+    ERASED,
     KEYED_SCHEDULES,
     TICK,
     Plan,
@@ -32,7 +33,7 @@ from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
 STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
-    "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2,
+    "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2, "erase": 1,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
@@ -208,6 +209,24 @@ class Client(Actor):
 
         if self.isolation != "REPEATABLE READ":  # A step would miss the children added since.
             self.on_some_job("cancel_batch", f"job_id IN {self.parents(state)}", cancel)
+
+    def erase(self) -> None:
+        """Journal the IDs that the tenant has once the erasure is done. Some stop after a step."""
+
+        def erase() -> list[int] | None:
+            if self.tx or self.rng.random() < 0.3:
+                if not self.driver.erase_tenant(ERASED, self.rng.choice((2, 1000)))[1]:
+                    return None
+            else:
+                app.erase_tenant(ERASED)
+            selects = (
+                f"SELECT job_id FROM {self.prefix}{view} WHERE queue LIKE '%/tenant={ERASED}'"
+                for view in ("jobs", "job_history", "batches", "child_jobs")
+            )
+            return [id for (id,) in self.query(" UNION ".join(selects))]
+
+        if self.isolation != "REPEATABLE READ":
+            self.call("erase_tenant", erase)
 
     def count_batch(self) -> None:
         def count(queue: Any, id: int) -> list[int]:

@@ -8,14 +8,15 @@ from __future__ import annotations
 
 import re
 from collections import Counter, defaultdict
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from itertools import combinations, pairwise
 from typing import Any
 
-from tests.model.tenants import is_tenant
-from tests.torture import audit_app_batches, audit_schedules
+from alkstore import Limit
+from tests.model.tenants import base_queue, is_tenant
+from tests.torture import audit_app_batches, audit_app_erasure, audit_schedules
 from tests.torture.app_history import AppHistory, Job, token_in
-from tests.torture.app_tasks import LIMITS, TICK
+from tests.torture.app_tasks import LIMITS, SHARED_LIMITS, TICK
 from tests.torture.app_workload import WORKER_ROLES
 from tests.torture.audit import Report
 from tests.torture.audit_debounce import certainly_before
@@ -45,7 +46,8 @@ REQUIRED = (
     "jobs rolled back", "duplicates", "payloads replaced", "serial jobs that waited",
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
-    *audit_app_batches.REQUIRED,
+    "claims of the last shared slot", "seconds at the shared rate limit",
+    *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -102,13 +104,14 @@ def check_ends(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         if job.token is None:
             continue
         cancels, revives = accepted(job.named("cancel")), accepted(job.named("revive"))
-        if job.state == "cancelled" and 1 not in cancels and not job.is_in_cancelled_batch:
+        may_be_deleted = 1 in cancels or job.is_in_cancelled_batch or job.is_erasable
+        if job.state == "cancelled" and not may_be_deleted:
             yield f"{job} was lost"
         if job.state != "cancelled" and 0 not in cancels:
             yield f"{job} was cancelled, but is {job.state}"
         if len(job.logged("added")) - 1 not in revives:
             yield f"{job} was added {len(job.logged('added'))} times, with {revives[0]} revives"
-        if (job.state == "dead") != (job.id in dead):
+        if (job.state == "dead") != (job.id in dead) and not job.is_erasable:
             yield f"{job} is {job.state}, but the dead-letter queue disagrees"
         run = job.acked("run")
         if job.state == "done" and not (run and run.result in ("succeed", "continue")):
@@ -147,7 +150,9 @@ def check_records(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
             released = {change.attempt for change in job.logged("released")}
             ended = [c.attempt for c in job.logged("claimed") if c.attempt not in released]
             stats["records"] += len(job.records)
-            if (recorded := sorted(record.attempt for record in job.records)) != ended:
+            recorded = sorted(record.attempt for record in job.records)
+            may_be_erased = job.is_erasable and job.state == "cancelled"  # That records nothing.
+            if recorded != ended and not (may_be_erased and recorded == ended[:-1]):
                 yield f"{job} ended the attempts {ended}, but has records of {recorded}"
 
 
@@ -228,26 +233,43 @@ def check_one_at_a_time(jobs: list[Job], kind: str, stats: Counter[str]) -> Iter
 
 
 def check_limits(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    def own(job: Job) -> tuple[str, Limit | None]:
+        # An erasure deletes the row that keeps the tenant's pace and slots.
+        return job.queue, None if job.is_erasable else LIMITS.get(limit_name(job.queue))
+
+    def shared(job: Job) -> tuple[str, Limit | None]:
+        return f"{base_queue(job.queue)} and its tenants", SHARED_LIMITS.get(base_queue(job.queue))
+
+    yield from check_claims(history, stats, own, "")
+    yield from check_claims(history, stats, shared, "shared ")
+
+
+def check_claims(
+    history: AppHistory,
+    stats: Counter[str],
+    limit_of: Callable[[Job], tuple[str, Limit | None]],
+    kind: str,
+) -> Iterator[str]:
+    """`limit_of` names the group of jobs that a limit counts together, and returns that limit."""
     leases: dict[str, dict[int, int]] = defaultdict(dict)  # each claim's last second, by job ID
-    starts: dict[str, Counter[int]] = defaultdict(Counter)
+    starts: dict[tuple[str, Limit], Counter[int]] = defaultdict(Counter)
     for change in history.changes:
-        queue = change.queue
+        queue, limit = limit_of(history.jobs[change.id])
         if history.jobs[change.id].token is None:  # Notices are exempt from the app's limits.
             continue
         if change.kind in ("claimed", "extended"):
             leases[queue][change.id] = change.claim_expires_at
         elif change.kind in ("released", "retried", "removed"):
             leases[queue].pop(change.id, None)
-        if change.kind == "claimed" and (limit := LIMITS.get(limit_name(queue))):
-            starts[queue][change.claimed_at] += 1
+        if change.kind == "claimed" and limit:
+            starts[queue, limit][change.claimed_at] += 1
             valid = [id for id, until in leases[queue].items() if until >= change.now]
-            stats["claims of the last slot"] += len(valid) == limit.concurrency
+            stats[f"claims of the last {kind}slot"] += len(valid) == limit.concurrency
             if limit.concurrency and len(valid) > limit.concurrency:
                 yield f"jobs {valid} of queue {queue} were claimed at once"
-    for queue, seconds in starts.items():
-        _, rate, per_s = LIMITS[limit_name(queue)]
+    for (queue, (_, rate, per_s)), seconds in starts.items():
         if rate and per_s:
-            stats["seconds at the rate limit"] += sum(n == rate for n in seconds.values())
+            stats[f"seconds at the {kind}rate limit"] += sum(n == rate for n in seconds.values())
             yield from check_rate(queue, seconds, rate, per_s)
 
 
@@ -259,7 +281,8 @@ def check_hook(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     reports = Counter((each["id"], each["queue"], each["died_at"]) for each in arguments)
     stats["deaths"] += deaths.total()
     for id, _, died_at in deaths - reports:
-        yield f"{history.jobs[id]} died at {died_at}, but the hook did not run"
+        if not history.jobs[id].is_erasable:
+            yield f"{history.jobs[id]} died at {died_at}, but the hook did not run"
     for id, queue, died_at in reports.keys() - deaths.keys():
         yield f"the hook ran for job {id} of {queue}, which did not die at {died_at}"
 
@@ -280,5 +303,5 @@ def check_errors(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
-    *audit_app_batches.CHECKS,
+    *audit_app_batches.CHECKS, audit_app_erasure.check_erasures,
 )  # fmt: skip

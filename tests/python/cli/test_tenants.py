@@ -95,7 +95,8 @@ def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
     )
     assert command("limit", "q", "--rate", "9") == (
         0,
-        f"queue q is limited to 9 per second\n{note.format('tenants have no limit of their own')}\n",
+        f"queue q is limited to 9 per second\n"
+        f"{note.format('tenants have no limit of their own')}\n",
         "",
     )
     assert limit("q", "--per-tenant", "--concurrency", "3") == [

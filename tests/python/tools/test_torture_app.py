@@ -417,6 +417,18 @@ def test_a_claim_beyond_the_rate_is_reported(script: Script) -> None:
     assert script.findings() == ["5 jobs of queue paced were claimed within 1 s from 100"]
 
 
+def test_tenants_count_together_toward_a_shared_limit(script: Script) -> None:
+    for id, tenant in enumerate("abcdefghijklm", 1):
+        script.enqueue(tenant, queue=f"{'slots' if id < 5 else 'paced'}/tenant={tenant}")
+        script.claim(id)
+    for id in range(1, 14):
+        script.ack(id)
+    assert script.findings() == [
+        "jobs [1, 2, 3, 4] of queue slots and its tenants were claimed at once",
+        "9 jobs of queue paced and its tenants were claimed within 1 s from 100",
+    ]
+
+
 def test_notices_do_not_count_toward_a_limit(script: Script) -> None:
     for id in (1, 2):
         script.log("added", id, queue="slots/tenant=notices", payload="{}", attempt=0)
@@ -424,6 +436,27 @@ def test_notices_do_not_count_toward_a_limit(script: Script) -> None:
     for id in (1, 2):
         script.log("removed", id)
     assert script.findings() == []
+
+
+# -- Erasure
+
+
+def test_an_erasure_may_leave_only_later_jobs(script: Script) -> None:
+    script.enqueue("a", queue="open/tenant=z")
+    script.call("erase_tenant", [1, 2])
+    script.enqueue("b", queue="open/tenant=z")
+    script.complete(1, 2)
+    assert script.findings() == ["job 1 (a) outlived the erasure of its tenant"]
+
+
+@pytest.mark.parametrize("tenant", "xz")
+def test_an_erasure_must_not_reach_another_tenant(script: Script, tenant: str) -> None:
+    script.enqueue("a", queue=f"open/tenant={tenant}")
+    script.claim(1)
+    script.log("removed", 1)
+    script.log("purged", 1, payload="retried")
+    found = ["job 1 (a) was lost", "job 1 (a) lost a history record"]
+    assert script.findings() == (found if tenant == "x" else [])
 
 
 # -- The hook, the schedule and the round
