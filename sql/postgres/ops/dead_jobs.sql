@@ -9,6 +9,7 @@ FROM alkstore._dead_job d;
 COMMENT ON VIEW alkstore.dead_jobs IS
 'Lists the dead-letter queue: the jobs that will not run again unless you retry them with `revive`. Use `discard` to
 delete them. The view has the same columns as `jobs`; `last_error` and `died_at` show why and when each job died.
+`queue` is the full name, so use `dead_job_details` to select a queue together with its tenants.
 
 Example:
-  SELECT job_id, last_error, died_at FROM alkstore.dead_jobs WHERE queue = ''emails'';';
+  SELECT queue, job_id, last_error FROM alkstore.dead_jobs ORDER BY died_at DESC LIMIT 10;';

@@ -31,6 +31,7 @@ UNION ALL
 SELECT * FROM alkstore.dead_jobs;
 COMMENT ON VIEW alkstore.jobs IS
 'Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+`queue` is the full name, so use `live_job_details` to select a queue together with its tenants.
 
 - `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
 - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
@@ -47,4 +48,4 @@ COMMENT ON VIEW alkstore.jobs IS
 - `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
 
 Example:
-  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE queue = ''emails'' AND job_id = 1;';
+  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE job_id = 1;';

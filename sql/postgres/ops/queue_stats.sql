@@ -20,7 +20,7 @@ GROUP BY j.queue;
 COMMENT ON VIEW alkstore.queue_stats IS
 'Counts the jobs of each queue that has jobs or is paused.
 
-- `queue`: the queue name.
+- `queue`: the queue name. Each tenant has a row of its own, and `queue_totals` adds them up.
 - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
   in `jobs`. Each job is counted once.
 - `oldest_ready_at`: the earliest `run_at` of the ready jobs.

@@ -1,9 +1,10 @@
 -- alkstore_dead_jobs: Lists the dead-letter queue: the jobs that will not run again unless you retry them with
 -- `alkstore_revive`. Use `alkstore_discard` to delete them. The view has the same columns as `alkstore_jobs`;
 -- `last_error` and `died_at` show why and when each job died.
+-- `queue` is the full name, so use `alkstore_dead_job_details` to select a queue together with its tenants.
 --
 -- Example:
---   SELECT job_id, last_error, died_at FROM alkstore_dead_jobs WHERE queue = 'emails';
+--   SELECT queue, job_id, last_error FROM alkstore_dead_jobs ORDER BY died_at DESC LIMIT 10;
 CREATE VIEW IF NOT EXISTS alkstore_dead_jobs AS
 SELECT
   j.id AS job_id, j.queue, 'dead' AS state,

@@ -20,10 +20,12 @@
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
+-- - `sharing` lists the queues and tenants whose jobs a shared limit holds.
+-- - `flood` is the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
 -- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
--- - `recorded` lists the queues that have history. The history can be large, so it reads only one index entry for each.
+-- - `recorded` and `ended` list the queues that have history of attempts and of batches. They read only one index entry for each.
 -- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
 --
@@ -58,6 +60,9 @@ work AS MATERIALIZED (
   GROUP BY queue, condition, worker_id, silent
 ),
 held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
+sharing AS (
+  SELECT queue FROM work WHERE base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices'
+),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
@@ -71,6 +76,7 @@ backlog AS (
     CASE
       WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN queue IN (SELECT queue FROM sharing) THEN 'held by limit shared'
       WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
@@ -79,13 +85,21 @@ backlog AS (
   FROM work WHERE condition IN ('ready', 'lapsed')
 ),
 behind AS MATERIALIZED (
-  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, replace(state, ' tenant', '') AS finding
+  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, state = 'held by limit shared' AS shared,
+    replace(replace(state, ' tenant', ''), ' shared', '') AS finding
   FROM (
     SELECT
       base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
       max(queue <> base) AS has_tenants
     FROM backlog GROUP BY 1, 2, 3)
   GROUP BY base, state
+),
+flood AS MATERIALIZED (
+  SELECT * FROM (
+    SELECT queue, base, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base) AS total
+    FROM backlog WHERE state = 'falls behind' GROUP BY queue)
+  WHERE queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+    AND since < (SELECT now FROM __alkstore_clock) - 300
 ),
 errors AS (
   SELECT
@@ -105,6 +119,11 @@ recorded(queue) AS (
   UNION ALL
   SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
   FROM recorded r WHERE r.queue IS NOT NULL
+),
+ended(queue) AS (
+  SELECT min(queue) FROM __alkstore_ended_batch
+  UNION ALL
+  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -127,18 +146,28 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
       || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
-  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
+  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300 AND queue NOT IN (SELECT base FROM flood)
+  UNION ALL
+  SELECT
+    'warning', 'flooding tenant', queue, since, 'behind: one tenant has ' || jobs || ' of the ' || total || ' jobs that are ready to run',
+    'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+      || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
+        'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
+      || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+  FROM flood
   UNION ALL
   SELECT
     'notice', finding, queue, since,
-    'held by its limit of ' || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+    iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+      || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
       || coalesce(rate || ' per ' || CASE per_s
         WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
       || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM ' || iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits') || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
-      || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
+    'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+      || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+      || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
       || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
+  FROM behind JOIN held USING (queue, shared), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
   UNION ALL
   SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
@@ -164,10 +193,13 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
       || '  -- then sweep the queue regularly'
   FROM (
-    SELECT
-      substr(r.queue, 1, instr(r.queue || '/tenant=', '/tenant=') - 1) AS queue,
-      min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
-    FROM recorded r GROUP BY 1), __alkstore_clock
+    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+    FROM (
+      SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+      FROM recorded r
+      UNION ALL
+      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e)
+    GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL
   SELECT
@@ -205,15 +237,15 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    iif(sum(unheld) = 0,
-      'SELECT * FROM alkstore_limits WHERE '
-        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue')
+    iif(sum(unheld) = 0 OR sum(unshared) = 0,
+      iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
         || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
     SELECT
       base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
-      sum(work.queue <> base) AS of_tenants
+      sum(work.queue NOT IN (SELECT queue FROM sharing)) AS unshared, sum(work.queue <> base) AS of_tenants
     FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
@@ -253,7 +285,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
 ),
 marked AS MATERIALIZED (
   SELECT *, iif(
-    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel'), instr(subject, '/tenant='), 0) AS tenant_at
+    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
+    instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.

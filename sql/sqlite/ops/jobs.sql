@@ -1,4 +1,5 @@
 -- alkstore_jobs: Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+-- `queue` is the full name, so use `alkstore_live_job_details` to select a queue together with its tenants.
 --
 -- - `job_id`, `queue`, `payload`: the job's ID, queue name and JSON.
 -- - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
@@ -15,7 +16,7 @@
 -- - `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
 --
 -- Example:
---   SELECT condition, attempts, retry_error FROM alkstore_jobs WHERE queue = 'emails' AND job_id = 1;
+--   SELECT condition, attempts, retry_error FROM alkstore_jobs WHERE job_id = 1;
 
 -- SQLite flattens a UNION ALL view into the outer query only if each column has the same affinity in both halves. Otherwise it
 -- would compute every column, including the payloads, for any query. The casts of NULL add an affinity in the first half, and
