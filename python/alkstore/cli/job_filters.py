@@ -21,7 +21,9 @@ _TEXT_FILTERS = {
 def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence[str]) -> None:
     add_queue(command, required=False)
     command.add_argument(
-        "--all-queues", action="store_true", help="search all queues and outboxes; omit QUEUE"
+        "--all-queues",
+        action="store_true",
+        help="search all queues and outboxes, or with --tenant all its queues; omit QUEUE",
     )
     command.add_argument(
         "--condition",
@@ -32,7 +34,7 @@ def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence
     command.add_argument("--id", type=int, metavar="ID", help="select the job with this ID")
     for name, (metavar, help_text) in _TEXT_FILTERS.items():
         command.add_argument(f"--{name}", metavar=metavar, help=help_text)
-    command.set_defaults(usage_error=command.error)
+    command.set_defaults(usage_error=command.error, spans_queues=True)
 
 
 def given_filters(options: argparse.Namespace) -> set[str]:
@@ -54,6 +56,7 @@ def job_filter(options: argparse.Namespace, condition: str | None, error: str | 
     try:
         return JobFilter(
             queue=None if options.all_queues else queue_name(options),
+            tenant=options.tenant if options.all_queues else None,
             condition=condition,
             task=options.task,
             key=options.key,
@@ -67,4 +70,6 @@ def job_filter(options: argparse.Namespace, condition: str | None, error: str | 
 
 def describe_scope(options: argparse.Namespace) -> str:
     """Return a phrase for messages, such as "queue emails" or "all queues"."""
-    return "all queues" if options.all_queues else describe_queue(options)
+    if not options.all_queues:
+        return describe_queue(options)
+    return "all queues" if options.tenant is None else f"all queues of tenant {options.tenant}"

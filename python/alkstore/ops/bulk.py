@@ -269,7 +269,7 @@ def _still_matching(
 ) -> list[Job]:
     """Check the criteria that can change during the life of a job."""
     criteria: dict[str, str | int | None] = {}
-    in_queue = f" AND {views.in_queue(filter.queue)}"
+    in_queue = f" AND {views.in_queue(filter.queue)} AND {views.of_tenant(filter.tenant)}"
     if _CONDITIONS[action] == "dead":
         # A dead job changes only if it is revived and dies again.
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at

@@ -102,7 +102,7 @@ def _step(
     if filter.job_id is not None:
         where.append(f"job_id = {filter.job_id:d}")
     elif not views.is_router:  # a router has no indexes, so one query examines all jobs
-        keys = _newest(views, filter.queue, before, size)
+        keys = _newest(views, filter, before, size)
         if not keys:
             return [], Reading([], None)
         where.append(f"job_id IN ({', '.join(str(job_id) for _, job_id in keys)})")
@@ -115,15 +115,16 @@ def _step(
     return matches, Reading([], last, is_too_small=True)
 
 
-def _newest(views: Views, queue: str | None, before: str, size: int) -> list[tuple[int, int]]:
+def _newest(views: Views, filter: JobFilter, before: str, size: int) -> list[tuple[int, int]]:
     """Return the keys of the `size` most recent jobs. The index orders each queue separately."""
-    first, following = "queue > ''", "queue > name"
+    queue, first, following = filter.queue, "queue > ''", "queue > name"
     if queue is not None:
         first = views.in_tenants(queue)
         following += f" AND queue < {views.literal(f'{queue}/tenant>')}"
     # Only the `size` queues with the most recent jobs can contribute.
     newest = f"FROM {COMPLETED} WHERE queue = name AND {before} {_NEWEST_FIRST} LIMIT 1"
     sql = f"""{_names(COMPLETED, "queue, ended_at", first, following)}
+          AND {views.of_tenant(filter.tenant, "name")}
         ORDER BY (SELECT ended_at {newest}) DESC NULLS LAST, (SELECT job_id {newest}) DESC
         LIMIT {size}"""
     queues = [name for (name,) in views.rows(sql, ())] + ([] if queue is None else [queue])

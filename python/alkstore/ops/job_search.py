@@ -17,7 +17,7 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import at_least, integer_or_none, short_repr
+from ..calls.arguments import at_least, integer_or_none, short_repr, split_tenant
 from ..errors import InvalidOption
 from .job_batches import has_batches, scan_parents
 from .views import (
@@ -69,6 +69,7 @@ class JobFilter:
     error: str | None = None  # a part of last_error or retry_error
     # `task` also matches the part of a name after a dot. A cursor's checksum covers the repr.
     short_task: bool = field(default=False, repr=False)
+    tenant: str | None = None  # the exact name
 
     def __post_init__(self) -> None:
         if self.condition is not None and self.condition not in CONDITIONS:
@@ -77,7 +78,7 @@ class JobFilter:
                 f"not {short_repr(self.condition)}"
             )
         integer_or_none("job_id", self.job_id)
-        for name in ("queue", "task", "key", "payload", "error"):
+        for name in ("queue", "tenant", "task", "key", "payload", "error"):
             _check_text(name, getattr(self, name))
 
     def matches_task(self, name: str | None) -> bool:
@@ -86,12 +87,12 @@ class JobFilter:
 
 
 def text_criteria(views: Views, filter: JobFilter) -> list[str]:
-    """Return the task, key, payload and error criteria as SQL conditions on the jobs view.
+    """Return the tenant, task, key, payload and error criteria as SQL conditions on the jobs view.
 
     The condition for the task only finds its name somewhere in the payload, because the JSON
     functions of both engines fail on some valid payloads. The caller compares the row's `task`.
     """
-    criteria = []
+    criteria = [] if filter.tenant is None else [views.of_tenant(filter.tenant)]
     payload = "CAST(payload AS text)"
     if filter.key is not None:
         criteria.append(f"{views.literal(filter.key)} IN (unique_key, serial_key)")
@@ -390,7 +391,7 @@ class JobOrder:
     """The order of the jobs that a filter selects. Call its methods inside a search step."""
 
     def __init__(self, views: Views, filter: JobFilter) -> None:
-        self._views, self._queue = views, filter.queue
+        self._views, self._queue, self._tenant = views, filter.queue, filter.tenant
         self._tenants = views.in_tenants(filter.queue or "")
         self._criteria = text_criteria(views, filter)
         self._live = _live_stages(filter.condition, views)
@@ -559,6 +560,8 @@ class JobOrder:
             queue = None
         elif self._queue is not None and not previous:
             queue = self._queue
+        elif self._queue is None and self._tenant is not None:
+            queue = self._next_of_tenant(self._tenant, previous)
         else:
             later = self._compare("queue", ">", previous)
             if self._queue is not None:
@@ -574,6 +577,22 @@ class JobOrder:
             if not self._has_more(overdue, _MAX_MERGED):
                 return start._replace(stage=1, merged=True)
         return start
+
+    def _next_of_tenant(self, tenant: str, previous: str) -> str | None:
+        """Return the tenant's next queue that has live jobs, without visiting the other tenants."""
+        first = partial(_first_queue, self._views, {stage.view for stage in self._live})
+        later = self._compare("queue", ">", previous)
+        if self._views.is_router:
+            return first(f"{later} AND {self._views.of_tenant(tenant)}")
+        while (name := first(later)) is not None:
+            base, other = split_tenant(name)
+            if other is not None:
+                own = f"{base}/tenant={tenant}"
+                if own != previous and first(self._compare("queue", "=", own)):
+                    return own
+                name = f"{base}/tenant>"  # sorts after all tenants of the queue
+            later = self._compare("queue", ">", name)
+        return None
 
     def _range(self, stage: _Stage, position: Position) -> str:
         if stage.view == "death":

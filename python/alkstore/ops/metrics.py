@@ -164,6 +164,19 @@ def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
         ("queue",),
         ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
     )
+    limits = [(queue, row["shared"]) for queue, row in stats.items() if row["shared"]]
+    yield _gauge(
+        "alkstore_shared_concurrency_limit",
+        "Number of jobs that may run at once for the queue and its tenants together.",
+        ("queue",),
+        ((queue, row["concurrency"]) for queue, row in limits if row["concurrency"]),
+    )
+    yield _gauge(
+        "alkstore_shared_rate_limit",
+        "Number of jobs that may be claimed per second for the queue and its tenants together.",
+        ("queue",),
+        ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
+    )
 
 
 def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:

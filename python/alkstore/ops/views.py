@@ -37,6 +37,7 @@ EMPTY_STATS: Row = {
     "tenants": 0,
     "held_tenants": 0,
     "per_tenant": None,
+    "shared": None,
 }
 
 # The columns of the jobs view, in the order of docs/contract.md.
@@ -73,6 +74,8 @@ _STREAMS_SOURCE = """
 (SELECT stream FROM alkstore.streams UNION SELECT stream FROM alkstore.consumers) names
 LEFT JOIN alkstore.streams USING (stream) LEFT JOIN alkstore.consumers USING (stream)
 ORDER BY stream, consumer"""
+
+_NOTICE_TENANT = "__alkstore_notices"
 
 _PERIODS = {1: "second", 60: "minute", 3600: "hour", 86400: "day"}
 
@@ -161,6 +164,14 @@ class Views(ABC):
         found = f"{self.find_function}(queue, {self.literal(prefix)}) = 1"
         return found if after is None else f"{found} AND queue {start}"
 
+    def of_tenant(self, tenant: str | None, column: str = "queue") -> str:
+        """Return a condition that selects a tenant in every queue, or everything for None."""
+        if tenant is None:
+            return "TRUE"
+        mark = f"nullif({self.find_function}({column}, '/tenant='), 0)"
+        is_outbox = f"{self.find_function}({column}, '__alkstore_outbox_') = 1"
+        return f"substr({column}, {mark} + 8) = {self.literal(tenant)} AND NOT {is_outbox}"
+
     def now(self) -> int:
         [(now,)] = self.rows(
             f"SELECT {self.to_unix_sql.format('now')} FROM ({self.clock_sql}) clock", ()
@@ -207,14 +218,15 @@ class Views(ABC):
         `per_tenant` has their default limits. `done_per_minute` refers to the last full minute.
         `held` is true if limits hold back all claimable jobs, and `held_tenants` counts the tenants
         whose limit does. `oldest_ready_at` leaves out those tenants and paused ones, so that they
-        raise no alert. SQL: queue_stats, workers, activity, limits, _held_queues.
+        raise no alert. `shared` has the limits of the queue and its tenants together.
+        SQL: queue_stats, workers, activity, limits, shared_limits, _held_queues.
         """
         with self.snapshot():
             # queue_totals has the same sums, but `held` would need a second count of all jobs.
             now, counts = self._select(("queue", *_STATS_COLUMNS), "alkstore.queue_stats")
             _, workers = self.workers()
             _, activity = self.activity(2)
-            limits, held = self._limits_and_held()
+            limits, shared, held = self._limits_and_held(counts)
         parts = defaultdict[str, list[Row]](list)
         for row in counts:
             parts[base_queue(row["queue"])].append(row)
@@ -230,6 +242,8 @@ class Views(ABC):
                 queues[name].update(limit)
             elif name == tenant_prefix(base):
                 queues[base]["per_tenant"] = limit
+        for name, limit in shared.items():
+            queues[name]["shared"] = limit
         return now, [{"queue": name, **queues[name]} for name in sorted(queues)]
 
     def tenant_stats(self, queue: str, limit: int) -> tuple[int, list[Row]]:
@@ -237,33 +251,62 @@ class Views(ABC):
 
         For a tenant's queue, the result is that tenant, even if it has no jobs. `paused` is the
         tenant's own pause. The limits are its own or, if `inherited`, those for each tenant.
-        SQL: tenant_stats, limits, _held_queues.
+        SQL: tenant_stats, limits, shared_limits, _held_queues.
         """
-        base, tenant = split_tenant(queue)
+        _, tenant = split_tenant(queue)
         column = "queue" if tenant is None else "tenant_queue"
         source = f"""alkstore.tenant_stats WHERE {column} = {self.literal(queue)}
             ORDER BY ready DESC, {" + ".join(COUNTS)} DESC, tenant LIMIT {limit:d}"""
         with self.snapshot():
             now, rows = self._select(("tenant_queue", "tenant", *_STATS_COLUMNS), source)
-            limits, held = self._limits_and_held()
-        if tenant is not None and not rows:
-            empty = {name: EMPTY_STATS[name] for name in _STATS_COLUMNS}
-            rows = [{"tenant_queue": queue, "tenant": tenant, **empty}]
-        default = limits.get(tenant_prefix(base))
+            if tenant is not None and not rows:
+                empty = {name: EMPTY_STATS[name] for name in _STATS_COLUMNS}
+                rows = [{"tenant_queue": queue, "tenant": tenant, **empty}]
+            return now, self._with_tenant_limits(rows)
+
+    def tenant_queues(self, tenant: str) -> tuple[int, list[Row]]:
+        """Return a tenant's row of `tenant_stats` for each queue where it has jobs or is paused."""
+        where = self.of_tenant(tenant, "tenant_queue")
+        source = f"alkstore.tenant_stats WHERE {where} ORDER BY queue"
+        with self.snapshot():
+            now, rows = self._select(("tenant_queue", "tenant", *_STATS_COLUMNS), source)
+            return now, self._with_tenant_limits(rows)
+
+    def _with_tenant_limits(self, rows: list[Row]) -> list[Row]:
         for row in rows:
-            name = row["queue"] = row.pop("tenant_queue")
+            row["queue"] = row.pop("tenant_queue")
+        limits, shared, held = self._limits_and_held(rows)
+        for row in rows:
+            name = row["queue"]
+            base = _limiting_queue(name)
+            default = limits.get(tenant_prefix(base)) if base else None
             row |= limits.get(name) or default or dict.fromkeys(LIMIT_COLUMNS)
             row["inherited"] = default is not None and name not in limits
-            row |= {"paused": bool(row["paused"]), "held": name in held}
-        return now, rows
+            row |= {"paused": bool(row["paused"]), "held": name in held, "shared": shared.get(base)}
+        return rows
 
-    def _limits_and_held(self) -> tuple[dict[str, Row], set[str]]:
-        """A role that was granted the other views by hand gets no limits."""
+    def _limits_and_held(
+        self, counts: Sequence[Row]
+    ) -> tuple[dict[str, Row], dict[str, Row], set[str]]:
+        """Return the limits, the shared limits, and which of the counted queues they hold.
+
+        A role that was granted the other views by hand gets no limits.
+        """
         rows = self.limits()[1] if self.can_read("limits") else []
-        held = set()
-        if rows and self.can_read("_held_queues"):
-            held = {name for (name,) in self.rows("SELECT queue FROM alkstore._held_queues", ())}
-        return {row.pop("queue"): row for row in rows}, held
+        shared = self.shared_limits() if self.can_read("shared_limits") else {}
+        held: set[str] = set()
+        if (rows or shared) and self.can_read("_held_queues"):
+            found = [*self.rows("SELECT queue, shared FROM alkstore._held_queues", ())]
+            held = {name for name, is_shared in found if not is_shared}
+            bases = {name for name, is_shared in found if is_shared}
+            backlogs = (row["queue"] for row in counts if _has_backlog(row))
+            held.update(name for name in backlogs if _limiting_queue(name) in bases)
+        return {row.pop("queue"): row for row in rows}, shared, held
+
+    def shared_limits(self) -> dict[str, Row]:
+        """Return the shared limits by queue, in order of name. SQL: shared_limits."""
+        _, rows = self._select(("queue", *LIMIT_COLUMNS), "alkstore.shared_limits ORDER BY queue")
+        return {row.pop("queue"): row for row in rows}
 
     def limits(self) -> tuple[int, list[Row]]:
         """Return one row per limited queue, sorted by name. SQL: limits."""
@@ -363,10 +406,13 @@ class Views(ABC):
             # The clock is read last, so that no row appears to be from the future.
             return self.now(), rows
 
-    def dead_errors(self, queue: str | None, limit: int) -> tuple[int, list[Row]]:
+    def dead_errors(
+        self, queue: str | None, limit: int, tenant: str | None = None
+    ) -> tuple[int, list[Row]]:
         """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
 
-        The groups of a base queue include its tenants' jobs.
+        The groups of a base queue include its tenants' jobs. With `tenant`, they have only that
+        tenant's jobs, and the names of its queues.
         `error` is the text that a group has in common. `last_error` and `payload` are shortened as
         in job lists, and belong to `job_id`, the newest job of the group.
         SQL: _jobs_by_error, dead_jobs.
@@ -376,10 +422,15 @@ class Views(ABC):
               {self.to_unix_sql.format("min(died_at)")},
               {self.to_unix_sql.format("max(died_at)")}, max(job_id)
             FROM alkstore._jobs_by_error
-            WHERE {_IN_RANGE} AND {self.in_queue(queue)} GROUP BY 1, 2"""
+            WHERE {_IN_RANGE} AND {self.in_queue(queue)} AND {self.of_tenant(tenant)}
+            GROUP BY 1, 2"""
+
+        def shown(name: str) -> str:
+            return (queue or base_queue(name)) if tenant is None else name
+
         with self.snapshot():
             parts = self._scan_dead(self.rows, sql)
-            groups = largest_groups(((queue or base_queue(q), *rest) for q, *rest in parts), limit)
+            groups = largest_groups(((shown(q), *rest) for q, *rest in parts), limit)
             sql = f"""
                 SELECT queue, job_id, {self._column_sql("last_error", whole=False)},
                   substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
@@ -387,7 +438,7 @@ class Views(ABC):
                 WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})
                   AND {self.in_queue(queue)}"""
             newest = {
-                (queue or base_queue(name), job_id): {"last_error": last_error, "payload": payload}
+                (shown(name), job_id): {"last_error": last_error, "payload": payload}
                 for name, job_id, last_error, payload in self.rows(sql, ())
             }
             return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
@@ -467,10 +518,19 @@ def is_in_queue(name: str, queue: str | None) -> bool:
     return queue in (None, name, base_queue(name))
 
 
+def _limiting_queue(name: str) -> str:
+    """Return the base queue whose shared and per-tenant limits apply, or "" if none does."""
+    return "" if split_tenant(name)[1] == _NOTICE_TENANT else base_queue(name)
+
+
+def _has_backlog(row: Row) -> bool:
+    return bool(row["ready"] + row["lapsed"]) and not row["paused"]
+
+
 def _total(queue: str, rows: Sequence[Row], held: set[str]) -> Row:
     """Add up the rows of queue_stats that belong to a queue and its tenants."""
     own = [row for row in rows if row["queue"] == queue]
-    backlogs = [row for row in rows if row["ready"] + row["lapsed"] and not row["paused"]]
+    backlogs = [row for row in rows if _has_backlog(row)]
     free = [row for row in backlogs if row["queue"] not in held]
     waits = (row["oldest_ready_at"] for row in free or own)
     return {

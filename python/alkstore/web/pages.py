@@ -65,7 +65,7 @@ PAGE_SIZE = 50
 _TIME_LIMIT_S = 3.0
 
 # The URL parameters of a filter.
-_CRITERIA = ("queue", "condition", "task", "key", "id", "payload", "error")
+_CRITERIA = ("queue", "tenant", "condition", "task", "key", "id", "payload", "error")
 # These criteria have no index, so a query may read every job.
 _SEARCH_CRITERIA = {"task", "key", "payload", "error"}
 
@@ -224,8 +224,9 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
 
 
 def _dead_page(cache: CachedViews, params: QueryParams) -> Context:
-    now, errors = cache(Views.dead_errors, params.get("queue"), _MAX_ERROR_GROUPS)
-    return {"now": now, "errors": errors, "queue": params.get("queue")}
+    queue, tenant = params.get("queue"), params.get("tenant") or None
+    now, errors = cache(Views.dead_errors, queue, _MAX_ERROR_GROUPS, tenant)
+    return {"now": now, "errors": errors, "queue": queue, "tenant": tenant}
 
 
 def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
@@ -405,6 +406,8 @@ def parse_filter(
             raise HTTPException(400, "Completed jobs cannot be changed. Select another condition.")
         del texts["condition"]
     with bad_request():
+        if "queue" in texts and "tenant" in texts:
+            texts["queue"] = tenant_queue_name(texts["queue"], texts.pop("tenant"))
         return JobFilter(job_id=job_id, short_task=True, **texts), criteria
 
 
@@ -439,7 +442,7 @@ def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Con
     others = ("after", "did", "took", "of")
     job_filter, criteria = parse_filter(params, others, payloads=payloads, completed=True)
     after = params.get("after") or None
-    is_search = not _SEARCH_CRITERIA.isdisjoint(criteria)
+    is_search = not _SEARCH_CRITERIA.isdisjoint(criteria) or job_filter.tenant is not None
     is_completed = criteria.get("condition") == "completed"
     read = cache.search if is_search else cache.job_list
     with bad_request():

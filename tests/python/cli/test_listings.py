@@ -102,6 +102,7 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "held": False,
                     "tenants": 0,
                     "held_tenants": 0,
+                    "shared": None,
                     "per_tenant": None,
                 },
                 {
@@ -115,6 +116,7 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "held": False,
                     "tenants": 0,
                     "held_tenants": 0,
+                    "shared": None,
                     "per_tenant": None,
                 },
             ],

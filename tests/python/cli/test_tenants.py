@@ -117,7 +117,8 @@ def test_tenant_options_are_never_ignored(command, store):
         "limit --tenant a",
         "limit --per-tenant",
         "limit q --tenant a --per-tenant",
-        "jobs --all-queues --tenant a",
+        "cancel --tenant a --all",
+        "cancel --all-queues --tenant= --all",
         "stats --limit 3",
         "stats postgresql://",
         "work q --tenant a --tenants --exec true",
@@ -181,3 +182,66 @@ def test_work_serves_tenants(store, target, tmp_path):
     seen = tmp_path / "seen"
     with typed(target, f":  alkstore work q --tenants --exec 'echo $ALKSTORE_TENANT > {seen}'"):
         until(lambda: seen.exists() and seen.read_text() == "acme\n")
+
+
+def test_commands_select_a_tenant_in_all_queues(command, store, monkeypatch):
+    def queues(name, tenant=ODD):
+        rows = objects(command(name, "--all-queues", "--tenant", tenant, "--json")[1])
+        return sorted(job["queue"] for job in rows)
+
+    own = sorted(f"{base}/tenant={ODD}" for base in ("q", "q-2", "r"))
+    others = ["q", "q/tenant=a", "q/tenant=z", "p/tenant=z", f"q/tenant={ODD}2"]
+    for queue in [*map(store.queue, own + others), store.outbox(own[0])]:
+        queue.enqueue_batch([1, 2])
+        queue.claim_one("w").fail("no")
+    assert queues("jobs") == queues("dead") == own
+    assert queues("jobs", "%s") == queues("dead", "%s") == []
+    [stats] = objects(command("stats", "--tenant", ODD, "--json")[1])
+    assert sorted(row["queue"] for row in stats["tenants"]) == own
+    assert command("stats", "--tenant", "a")[1].splitlines()[1].startswith("q/tenant=a ")
+    assert command("stats", "--tenant", "x")[1] == "no jobs in any queue of tenant x\n"
+    everywhere = ("--all-queues", "--all", "--tenant")
+    assert command("revive", *everywhere, ODD, "--yes")[1] == "dead jobs revived: 3\n"
+    assert command("cancel", *everywhere, ODD, "--yes")[1] == "jobs cancelled: 6\n"
+    monkeypatch.setattr("sys.stdin", io.StringIO("y\n"))
+    assert "2 dead jobs from all queues of tenant z?" in command("discard", *everywhere, "z")[2]
+    assert queues("dead", "a") == queues("jobs", "a") == ["q/tenant=a"]
+
+
+def test_the_remedy_for_a_flooding_tenant_shows_its_tasks_and_pauses_it(command, store, clock):
+    clock.hide()
+    tenant = store.queue("q").tenant(ODD)
+    tenant.enqueue_batch([{"task": "send"}] * 101)
+    clock.advance(400)
+    check_in(store, "w", "q", 1)
+    assert "tenants=True" in findings(command)["flooding tenant"]["remedy"]
+    tenant.claim_one("w")
+    [remedy] = (row["remedy"] for row in findings(command).values())
+    assert "worker" not in remedy.lower()
+    assert execute(store, remedy) == [("send", 101)]
+    execute(store, remedy.partition("pause it: ")[2])
+    assert tenant.resume()
+
+
+def test_a_shared_limit_is_shown_as_holding_the_jobs(command, store, clock):
+    clock.hide()
+    queue = store.queue("q", visibility_timeout_s=10)
+    queue.set_shared_limit(concurrency=1, rate=120, per_s=60)
+    assert command("stats")[1].endswith("  shared 1 at once and 120 per minute\n")
+    for name in "ab":
+        queue.tenant(name).enqueue_batch([1, 2])
+    queue.tenant("a").claim_one("lost")
+    clock.advance(400)
+    queue.tenant("b").claim_one("w")
+    held = "held: shared 1 at once and 120 per minute"
+    assert command("stats")[1].endswith(f"{held}; 2 of 2 tenants held\n")
+    assert command("stats", "q")[1].count(held) == 2
+    metrics = samples(command("metrics")[1])
+    assert metrics["alkstore_queue_held"] == {("q",): 1}
+    assert metrics["alkstore_shared_concurrency_limit"] == {("q",): 1}
+    assert metrics["alkstore_shared_rate_limit"] == {("q",): 2}
+    found = findings(command)
+    assert set(found) == {"held by limit", "lost workers"}
+    assert [len(execute(store, row["remedy"])) for row in found.values()] == [1, 1]
+    execute(store, found["held by limit"]["remedy"].partition("for example: ")[2])
+    assert queue.get_shared_limit() == (2, 240, 60)

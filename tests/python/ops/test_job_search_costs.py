@@ -90,3 +90,15 @@ def test_the_cost_of_history_counts_and_suggestions(store, engine, target, monke
         analyzed = costs()
     for spent in (many, analyzed):
         assert {name: (few[name], n) for name, n in spent.items() if n > 1.6 * few[name] + 10} == {}
+
+
+def test_the_live_jobs_of_a_tenant_cost_no_read_of_other_tenants(store, engine, target):
+    table = "alkstore._job" if engine == "postgres" else "__alkstore_job_2"
+    with connect_views(target, "alkstore") as views:
+        fill(store, views, "ready", BACKLOG)
+        with store.transaction() as tx:
+            tx.connection.execute(f"UPDATE {table} SET queue = 'q/tenant=' || (id / 2)")
+        filter = JobFilter(condition="live", tenant="500")
+        read = partial(find_jobs, views, filter, limit=PAGE, time_limit_s=None)
+        assert [job["job_id"] for job in read().jobs] == [1000, 1001]
+        assert 0 < cost(views, read) <= LIMITS[engine]

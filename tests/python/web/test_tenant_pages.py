@@ -68,3 +68,33 @@ def test_dead_and_completed_jobs_include_tenants(target, store, clock):
     revive = seen(target, "/dead", write=True).forms[0]
     answer = client(web.app(target, write=True)).post(f"/{revive}", headers=SAME_ORIGIN_HEADERS)
     assert answer.headers["location"].endswith("queue=q&did=revive&took=3")
+
+
+def test_the_tenant_filter_covers_all_queues(target, store, clock):
+    for queue in map(store.queue, "qr"):
+        queue.set_history(60)
+        for part in (queue, queue.tenant("a"), queue.tenant("b")):
+            part.enqueue_batch([1, 2, 3])
+            part.claim_one("w").ack()
+            part.claim_one("w").fail("no")
+    for condition in ("ready", "dead", "completed"):
+        assert len(seen(target, f"/jobs?tenant=a&condition={condition}").rows) == 1 + 2
+        assert len(seen(target, f"/jobs?tenant=a&condition={condition}&queue=r").rows) == 1 + 1
+    assert "jobs?tenant=a" in seen(target, "/queue?queue=q&tenant=a").links
+    assert "dead?tenant=a" in seen(target, "/jobs?tenant=a&condition=dead").links
+    confirmation = seen(target, "/confirm?action=revive&tenant=a", write=True).text
+    assert "Retry 2 jobs?" in confirmation
+    assert "all queues where: the tenant is a" in confirmation
+    revive = seen(target, "/dead?tenant=a", write=True).forms[0]
+    answer = client(web.app(target, write=True)).post(f"/{revive}", headers=SAME_ORIGIN_HEADERS)
+    assert answer.headers["location"].endswith("did=revive&took=1")
+
+
+def test_a_shared_limit_is_shown_for_the_queue_and_its_tenants(target, store):
+    store.queue("q").set_shared_limit(concurrency=1)
+    tenant = store.queue("q").tenant("a")
+    tenant.enqueue_batch([1, 2])
+    tenant.claim_one("w")
+    for url in ("/", "/queue?queue=q", "/queue?queue=q&tenant=a"):
+        assert "<b>held by a limit</b>" in client(web.app(target)).get(url).text
+        assert "shared limit of 1 at once" in seen(target, url).text

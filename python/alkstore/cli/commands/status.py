@@ -15,6 +15,7 @@ from operator import itemgetter
 from shutil import get_terminal_size
 from textwrap import fill, indent, wrap
 
+from ...calls.arguments import sized_name
 from ...engines.inspection import install_command
 from ...engines.sqlite.connections import has_wal_reset_bug
 from ...errors import AlkstoreError, Busy, MissingObjects, Unavailable
@@ -169,14 +170,14 @@ def _register_stats(commands: Subparsers) -> None:
         metavar="QUEUE",
         help="list the tenants of this queue",
     )
-    command.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
+    command.add_argument("--tenant", metavar="NAME", help=f"{TENANT_HELP}, or of every queue")
     command.add_argument(
         "--limit",
         type=parse_limit,
         metavar="N",
         help=f"list at most N tenants (default: {_DEFAULT_TENANTS})",
     )
-    command.set_defaults(outbox=False)
+    command.set_defaults(outbox=False, spans_queues=True)
     command.add_argument(
         "--watch",
         type=_parse_interval,
@@ -218,6 +219,8 @@ def _stats(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _read_stats(views: Views, options: argparse.Namespace) -> tuple[int, list[Row]]:
+    if options.queue is None and options.tenant is not None:
+        return views.tenant_queues(sized_name("tenant", options.tenant))
     if options.queue is None:
         return views.stats()
     return views.tenant_stats(queue_name(options), options.limit or _DEFAULT_TENANTS)
@@ -272,9 +275,8 @@ def _redraw(lines: list[str]) -> str:
 
 def _as_json(options: argparse.Namespace, now: int, queues: list[Row]) -> str:
     rows = [{**row, "oldest_ready_at": format_iso(row["oldest_ready_at"])} for row in queues]
-    return json.dumps(
-        {"at": format_iso(now), "queues" if options.queue is None else "tenants": rows}
-    )
+    key = "queues" if options.queue is None and options.tenant is None else "tenants"
+    return json.dumps({"at": format_iso(now), key: rows})
 
 
 def _table_lines(
@@ -287,10 +289,12 @@ def _table_lines(
     of_tenants = options.queue is not None
     if not queues:
         scope = f"tenant of {describe_queue(options)}" if of_tenants else "queue"
+        if options.tenant is not None:
+            scope = f"queue of tenant {options.tenant}"
         yield printable(f"no jobs in any {scope}")
         return
     titles = {"delayed": "DELAYED", "processing": "PROCESSING"}
-    if not of_tenants:
+    if not of_tenants and options.tenant is None:
         titles |= {"workers": "WORKERS", "done_per_minute": "DONE/MIN"}
     for count in (*_OPTIONAL_COUNTS, "tenants"):
         if any(row.get(count) for row in queues):
@@ -321,6 +325,8 @@ def _limit_cell(row: Row) -> str:
     parts = [describe_limit(row)]
     if row.get("per_tenant"):
         parts.append(f"each tenant {describe_limit(row['per_tenant'])}")
+    if row["shared"]:
+        parts.append(f"shared {describe_limit(row['shared'])}")
     if row.get("held_tenants"):
         parts.append(f"{row['held_tenants']} of {row['tenants']} tenants held")
     return ("held: " if row["held"] else "") + "; ".join(filter(None, parts))
