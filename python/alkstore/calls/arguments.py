@@ -34,6 +34,7 @@ T = TypeVar("T")
 
 _OUTBOX_PREFIX = "__alkstore_outbox_"
 STREAM_PREFIX = "__alkstore_stream_"
+NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
 _TENANT_MARK = "/tenant="
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.

@@ -2,11 +2,11 @@
 
 from __future__ import annotations
 
-import logging
 import secrets
 import time
+from bisect import bisect_left, insort
 from collections import deque
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Mapping, Sequence
 from contextlib import ExitStack, contextmanager, suppress
 from functools import partial
 from math import inf
@@ -23,10 +23,8 @@ from ..engines.wakeup import Wakeup
 from ..errors import Unavailable
 from .claimed_job import ClaimedJob, fetch_medium_payloads, to_handles
 from .maintenance import QueueActivity
+from .rotation import Claimer, Rotation
 
-log = logging.getLogger("alkstore")
-
-_UNLIMITED = 2**31
 # Up to this many queues that may be empty are claimed from at once. More are polled first, so that
 # they do not take shares of the round from the queues that have jobs.
 _MAX_UNPOLLED = 4
@@ -37,93 +35,9 @@ _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get hear
 _FIND_TENANTS_S = 1.0
 _MAX_LISTING_SHARE = 0.05  # of the time
 _FORGET_TENANT_S = 60.0  # after its last claim
-
-
-class Claimer:
-    """The claim state of one queue, for one worker or consume() loop. `Claimers` drives it."""
-
-    subscription: Subscription
-
-    def __init__(self, queue: str, activity: QueueActivity) -> None:
-        self.queue = queue
-        self.activity = activity
-        self.served_at = 0.0  # when it last had a claim
-        self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
-        self.has_backlog = True  # until a claim gets fewer jobs than it asked for
-        self.is_limited = False  # the last jobs that were claimed counted toward a limit
-        self.empty_claim_at: float | None = None  # set until a poll has said how long to wait
-        self.stopped_by: str | None = None  # of the last claim
-        self.alone_since = inf  # since when claims have stopped at a job that must run alone
-        self.is_suspect = False  # a failed round claimed from it, and none has succeeded since
-        self.found_empty = False  # no job is ready, not even a locked one
-        self.has_later_jobs = False  # the last poll reported a `next_due` time
-        self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
-        self.backoff_until = 0.0
-        self._backoff = Backoff()
-        self._turn_backoff = Backoff(max_s=1.0, first_s=0.002)
-        self._prefetch_backoff = Backoff(max_s=1.0)
-        self._prefetch_at = 0.0
-
-    def needs_handler(self, now: float) -> bool:
-        """True if the next job probably must not wait, so that a prefetch would not get it."""
-        return self.is_limited or self.stopped_by == "capacity" or now < self._prefetch_at
-
-    def bounded(self, n: int, capacity: int) -> tuple[int, int]:
-        """Lower a claim's `n`. After a stop at the capacity, one job shows if prefetching works."""
-        return min(n, self.max_batch, capacity + 1 if self._prefetch_at else n), capacity
-
-    def record_claim(
-        self, wanted: tuple[int, int], sizes: list[int], stopped_by: str | None, requested_at: float
-    ) -> None:
-        """Record a claim's `n` and `capacity`, and the payload sizes of the jobs that it found."""
-        (n, capacity), now = wanted, time.monotonic()
-        self.served_at, self.stopped_by, self.is_suspect = now, stopped_by, False
-        self.alone_since = min(self.alone_since, now) if stopped_by == "alone" else inf
-        self.expects_jobs = bool(sizes) or stopped_by in ("capacity", "alone", "locked")
-        self.has_backlog = len(sizes) == n
-        self.empty_claim_at = None if self.expects_jobs else requested_at
-        if stopped_by == "locked":  # the other transaction's commit sends no wake-up
-            self.backoff_until = now + self._turn_backoff.next_s()
-        else:
-            self._turn_backoff.reset()
-        if stopped_by == "capacity":  # the more often this happens, the less a prefetch is worth
-            self._prefetch_at = now + self._prefetch_backoff.next_s()
-        elif len(sizes) > capacity:
-            self._prefetch_at = 0.0
-            self._prefetch_backoff.reset()
-        # Limit the next claim so that payloads of these sizes need no separate fetch.
-        self._record_success(len(sizes) * FETCH_BYTES // (2 * sum(sizes)) if sizes else _UNLIMITED)
-
-    def record_poll(self, due_s: float | None, now: float) -> float | None:
-        """Record the seconds until the queue's `next_due`, and return those until the next claim.
-
-        None means that only a notification or the next poll should cause one.
-        """
-        empty_claim_at, self.empty_claim_at = self.empty_claim_at, None
-        self.has_later_jobs = due_s is not None
-        self.found_empty = due_s is None or due_s > 0
-        self.expects_jobs = not self.found_empty
-        if self.found_empty:
-            self.has_backlog, self.stopped_by, self.alone_since = False, None, inf
-            self._record_success()
-        if due_s is None or empty_claim_at is None or due_s > empty_claim_at - now:
-            return due_s
-        # A job that was already due when the claim began is locked by another transaction, and
-        # claiming again at once would spin until that ends.
-        self.expects_jobs = False
-        return None
-
-    def record_failure(self, now: float) -> float:
-        """Start a backoff, and return when it ends."""
-        self.max_batch = 1  # the result may have been too large
-        self.backoff_until = now + self._backoff.next_s()
-        self.empty_claim_at, self.found_empty = None, False
-        return self.backoff_until
-
-    def _record_success(self, fitting: int = _UNLIMITED) -> None:
-        self.max_batch = max(1, min(fitting, 2 * self.max_batch, _UNLIMITED))
-        if self._backoff.reset():
-            log.info("queue %r: claims are succeeding again", self.queue)
+# A tenant that its limit holds is polled every `poll_s`, in case the limit was raised or a slot was
+# freed elsewhere. Each listing polls this many early, so that a few tenants need not wait so long.
+_EARLY_POLLS = 10
 
 
 class Reply(NamedTuple):
@@ -166,7 +80,7 @@ class Claimers:
 
     A queue stays due while its claims find jobs. After an empty one, it is due again when a wake-up
     notification arrives, when its `next_due` time comes, or at the next poll of all queues. The
-    work of a round does not grow with the number of queues that are not due.
+    work of a round does not grow with the number of tenants, or of queues that are not due.
 
     With `with_tenants`, `find_tenants` adds and removes the queues of tenants. Their jobs count
     toward the activity of their base queue.
@@ -184,7 +98,8 @@ class Claimers:
         poll_s: float,
         with_tenants: bool = False,
     ) -> None:
-        self.by_queue = {queue: Claimer(queue, QueueActivity()) for queue in queues}
+        self.rotation = Rotation()
+        self.by_queue = {q: Claimer(q, QueueActivity(), self.rotation.group(q)) for q in queues}
         self._named = list(self.by_queue.values())
         self.unproven = set(self._named)  # no claim has been tried yet, or the last one failed
         self._bases = [q for q in self.by_queue if with_tenants and may_have_tenants(q)]
@@ -198,8 +113,7 @@ class Claimers:
         self._worker_id = worker_id
         self._poll_s = poll_s
         self._poll_at = 0.0
-        self._due: dict[Claimer, None] = {}  # an ordered set
-        self._timers: dict[Claimer, float] = {}  # when a job will be due, or a backoff ends
+        self._timers: list[tuple[float, str]] = []  # `timer_at` and the queue, sorted
         self._woken: deque[Claimer] = deque()  # the notifier's thread appends to these two,
         self._rechecks: deque[str] = deque()  # and so do the handlers' threads
         self._instance = secrets.token_hex(12)
@@ -228,7 +142,7 @@ class Claimers:
 
     def found_all_empty(self) -> bool:
         """True if no queue had a ready job when it was last checked."""
-        is_checked = self._found_no_tenants and self._tenants.isdisjoint(self._due)
+        is_checked = self._found_no_tenants and not self.rotation.groups
         return is_checked and all(claimer.found_empty for claimer in self._named)
 
     def find_tenants(self, session: Session) -> None:
@@ -247,57 +161,82 @@ class Claimers:
                 "looking for tenants failed: %s; trying again in %.1f s", error, wait_s
             )
             return
-        now = time.monotonic()
         self._listing_backoff.reset()
         self._found_no_tenants = not queues
-        active = {self._claimer(queue) for queue in queues}
-        self._rechecks.extend(queue for queue in queues if self.by_queue[queue] not in self._due)
-        for claimer in self._tenants.difference(active, self._due):
-            if claimer.served_at < now - _FORGET_TENANT_S and claimer.queue not in self._unanswered:
-                self._tenants.remove(claimer)
-                self.unproven.discard(claimer)
-                self._timers.pop(claimer, None)
-                del self.by_queue[claimer.queue]
-        slow_s = min((now - started_at) / _MAX_LISTING_SHARE, self._poll_s)
+        self._record_listing([self._claimer(queue) for queue in queues], time.monotonic())
+        slow_s = min((time.monotonic() - started_at) / _MAX_LISTING_SHARE, self._poll_s)
         self._find_tenants_at = started_at + max(_FIND_TENANTS_S, slow_s)
+
+    def _record_listing(self, active: list[Claimer], now: float) -> None:
+        held = []
+        for claimer in reversed(active):  # the last new tenant to be added gets the first turn
+            if not claimer.is_due and claimer.was_listed and claimer.is_at_limit:
+                held.append(claimer)
+            elif not claimer.is_due:
+                claimer.expects_jobs = True
+                self._make_due(claimer, now)
+            claimer.was_listed = True
+        for position, claimer in enumerate(sorted(held, key=attrgetter("polled_at"))):
+            if position < _EARLY_POLLS or claimer.polled_at <= now - self._poll_s:
+                self._make_due(claimer, now)
+        for claimer in self._tenants.difference(active):
+            claimer.was_listed = False
+            # After a recent claim, an outcome that is not yet sent may unblock the tenant's key.
+            if claimer.served_at < now - _FIND_TENANTS_S and claimer.queue not in self._unanswered:
+                self.rotation.discard(claimer)
+                self.unproven.discard(claimer)
+                if claimer.served_at < now - _FORGET_TENANT_S:
+                    self._tenants.remove(claimer)
+                    self._set_timer(claimer, inf)
+                    del self.by_queue[claimer.queue]
+        for claimer in self._named:  # SQLite wakes no queue while tenants fill its shared limit
+            if claimer.group.due and claimer.group.is_shared(now):
+                self._make_due(claimer, now)
 
     def _claimer(self, queue: str) -> Claimer:
         """Return a queue's claimer, and create it for a tenant that has none."""
         if (claimer := self.by_queue.get(queue)) is None:
             base = self.by_queue[split_tenant(queue)[0]]
-            claimer = self.by_queue[queue] = Claimer(queue, base.activity)
+            claimer = Claimer(queue, base.activity, self.rotation.group(queue), is_tenant=True)
             claimer.subscription = _Unsubscribed(self._engine.notifier, queue, self._wakeup)
-            claimer.expects_jobs = True
-            # It gets an early turn, but a steady flow of new tenants cannot starve the others.
-            claimer.served_at = time.monotonic() - _FORGET_TENANT_S
+            self.by_queue[queue] = claimer
             self._tenants.add(claimer)
         return claimer
 
-    def due(self) -> list[Claimer]:
-        """Return the queues that need a claim or a poll, least recently served first."""
+    def due(self, paused: Container[str] = ()) -> list[Claimer]:
+        """Return the next queues that need a claim or a poll, in the order of their turns."""
         now = time.monotonic()
         candidates = [self._claimer(self._rechecks.popleft()) for _ in range(len(self._rechecks))]
         while self._woken:
             claimer = self._woken.popleft()
             if claimer.subscription.woken:  # otherwise a later claim has covered the wake-up
                 candidates.append(claimer)
+        for claimer in candidates:
+            claimer.group.hold(0.0)  # a shared slot may be free
+            claimer.expects_jobs |= claimer.is_tenant
         if now >= self._poll_at:
             self._poll_at = now + self._poll_s
             candidates += self._named
-        if self._timers and min(self._timers.values()) <= now:
-            candidates += [claimer for claimer, at in self._timers.items() if at <= now]
+        if self._timers and self._timers[0][0] <= now:
+            expired = self._timers[: bisect_left(self._timers, (now, ""))]
+            candidates += [self.by_queue[queue] for _, queue in expired]
         for claimer in candidates:
-            if claimer.backoff_until <= now and claimer.queue not in self._unanswered:
-                self._due[claimer] = None
-                self._timers.pop(claimer, None)
-                claimer.empty_claim_at, claimer.found_empty = None, False
-        return sorted(self._due, key=attrgetter("served_at"))
+            self._make_due(claimer, now)
+        return self.rotation.upcoming(now, paused)
+
+    def _make_due(self, claimer: Claimer, now: float) -> None:
+        if claimer.backoff_until <= now and claimer.queue not in self._unanswered:
+            self.rotation.add(claimer)
+            self._set_timer(claimer, inf)
+            claimer.empty_claim_at, claimer.found_empty = None, False
 
     def due_in_s(self) -> float:
         """Return the seconds until a queue is due, unless a notification arrives first."""
-        if self._due or self._woken or self._rechecks:
+        if self._woken or self._rechecks:
             return 0.0
-        due_at = min(self._poll_at, self._find_tenants_at, *self._timers.values())
+        holds = (group.held_until for group in self.rotation.groups)
+        timer_at = self._timers[0][0] if self._timers else inf
+        due_at = min(self._poll_at, self._find_tenants_at, timer_at, *holds)
         return max(0.0, due_at - time.monotonic())
 
     def defer(self) -> None:
@@ -305,26 +244,29 @@ class Claimers:
 
         The claims stay due, and are made as soon as there is capacity.
         """
-        for claimer in self._due:
-            if claimer.subscription.woken:
+        for claimer in self._named:
+            if claimer.is_due and claimer.subscription.woken:
                 claimer.subscription.hand_off()
                 claimer.empty_claim_at = None  # so that the next poll arms the subscription again
 
     def poll(self, session: Session, due: Sequence[Claimer], will_write: bool) -> list[Claimer]:
         """Read `next_due` where that is better than a claim. Return the queues that are still due.
 
-        `will_write` says that the round has outcomes to send. Otherwise SQLite polls every queue
+        `will_write` says that the round has outcomes to send. Otherwise SQLite polls named queues
         first, because even an empty claim takes the write lock.
         """
+        now = time.monotonic()
         if session.calls.SINGLE_WRITER and not will_write:
-            polled = list(due)
+            polled = [each for each in due if not (each.is_tenant and each.expects_jobs)]
         else:
             polled = [claimer for claimer in due if not claimer.expects_jobs]
             if len(polled) <= _MAX_UNPOLLED:
                 polled = [claimer for claimer in polled if claimer.empty_claim_at]
-        if polled:
+        # Only a claim can tell a shared limit from a queue's own.
+        polled = [each for each in polled if each.empty_claim_at or not each.group.is_shared(now)]
+        if polled := polled + [claimer for claimer in due if claimer is claimer.group.refused]:
             self._isolating_errors(partial(self._poll, session), polled)
-        return [claimer for claimer in due if claimer in self._due]
+        return [claimer for claimer in due if claimer.is_due and claimer.group.held_until <= now]
 
     def claim(self, session: Session, claimer: Claimer, n: int) -> list[ClaimedJob]:
         """Claim up to `n` jobs from one queue. Large payloads are left out, for `fetch_payload`.
@@ -378,6 +320,9 @@ class Claimers:
             payload_bytes += sum(sizes)
             if sizes:
                 claimer.is_limited = bool(by_queue[queue][0][LIMITED])
+            self.rotation.record_claim(
+                claimer, shares[claimer][0], len(sizes), stopped_by.get(queue)
+            )
             claimer.record_claim(wanted[queue], sizes, stopped_by.get(queue), requested_at)
             claimer.subscription.report_claim(found_jobs=claimer.expects_jobs)
             if claimer.stopped_by == "locked":
@@ -471,13 +416,16 @@ class Claimers:
         due_s = session.execute(session.calls.due_in_s([each.queue for each in claimers]))
         now = time.monotonic()
         for claimer in claimers:
+            if claimer is claimer.group.refused and claimer.queue in due_s:
+                claimer.group.wait_for_limit(due_s[claimer.queue], now)
+                if (base := self.by_queue.get(split_tenant(claimer.queue)[0])) and base.is_due:
+                    base.subscription.arm()  # a freed slot wakes the base queue
+                continue
             is_reported = claimer.empty_claim_at is not None
             wait_s = claimer.record_poll(due_s.get(claimer.queue), now)
             if wait_s is None or wait_s > 0:
-                del self._due[claimer]
+                self._postpone(claimer, inf if wait_s is None else now + wait_s)
                 self.unproven.discard(claimer)
-                if wait_s is not None:
-                    self._timers[claimer] = now + wait_s
                 if not is_reported:
                     claimer.subscription.report_claim(found_jobs=False)
             else:  # defer() must wake another consumer if this one has no capacity for the job
@@ -494,8 +442,15 @@ class Claimers:
             )
 
     def _postpone(self, claimer: Claimer, until: float) -> None:
-        self._due.pop(claimer, None)
-        self._timers[claimer] = until
+        self.rotation.discard(claimer)
+        self._set_timer(claimer, until)
+
+    def _set_timer(self, claimer: Claimer, at: float) -> None:
+        if claimer.timer_at < inf:
+            del self._timers[bisect_left(self._timers, (claimer.timer_at, claimer.queue))]
+        if at < inf:
+            insort(self._timers, (at, claimer.queue))
+        claimer.timer_at = at
 
 
 def _with_medium_payloads(session: Session, rows: Rows) -> Rows:

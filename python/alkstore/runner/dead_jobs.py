@@ -9,13 +9,19 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import public_name, short_repr, split_tenant, tenant_queue_name
+from ..calls.arguments import (
+    NOTICE_TENANT,
+    public_name,
+    short_repr,
+    split_tenant,
+    tenant_queue_name,
+)
 from ..calls.methods import CallExecutor
 from ..calls.rows import to_datetime
 from ..errors import InvalidName, InvalidOption, InvalidPayload
 from ..job import Fail, JobHandle, JobRecord, validate_handler
 from .attempts import log, missing_handler, name_in, running_job
-from .declarations import NOTICE_TENANT, call_signature
+from .declarations import call_signature
 
 # Returns the signature of the task with this name, or None if the worker does not have it.
 FindSignature: TypeAlias = Callable[[str], Signature | None]

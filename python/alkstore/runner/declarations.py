@@ -13,6 +13,7 @@ from typing import Any
 from uuid import UUID
 
 from ..calls.arguments import (
+    NOTICE_TENANT,
     Duration,
     integer,
     public_name,
@@ -49,7 +50,6 @@ _MINIMUMS = {
 _MAX_CONCURRENCY = 1000
 _MAX_RATE = 1_000_000
 
-NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
 NO_LIMIT = Limit(None, None, None)
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)

@@ -7,12 +7,12 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
-from ..calls.arguments import split_tenant
+from ..calls.arguments import NOTICE_TENANT, split_tenant
 from ..errors import is_missing_privilege
 from ..job import Limit
 from ..store import Store
 from .dead_jobs import DeadHook, default_notice_queue
-from .declarations import NO_LIMIT, NOTICE_TENANT, describe_limited
+from .declarations import NO_LIMIT, describe_limited
 
 log = logging.getLogger("alkstore")
 

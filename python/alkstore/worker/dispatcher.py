@@ -18,6 +18,7 @@ from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimer, Claimers, Reply
 from ..consume.maintenance import Maintenance
+from ..consume.rotation import ROTATION_S, divide
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
@@ -42,12 +43,6 @@ _CANCEL_CHECK_S = 5.0  # the longest time between heartbeats with `stop_cancelle
 _LAST_FLUSH_S = 2.0  # how long a shutdown keeps sending outcomes that fail or meet a locked row
 _LAST_FLUSH_PAUSE_S = 0.1
 
-# Each claim and each batch of acks has a fixed cost, equal to that of about twenty jobs. While jobs
-# are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
-# least this size, instead of all getting a few jobs in every round. The turns are shorter if the
-# handlers would otherwise need more than _ROTATION_S to get to every queue.
-_MIN_BATCH = 110
-_ROTATION_S = 1.0
 _MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 _ALONE_CHECK_S = 0.25  # how often to check meanwhile whether another worker has taken that job
@@ -366,8 +361,7 @@ class Rounds:
 
     def due(self) -> list[Claimer]:
         """Return the queues that need a claim or a poll, except for paused ones."""
-        due = self._claimers.due()
-        return [each for each in due if each.queue not in self.paused] if self.paused else due
+        return self._claimers.due(self.paused)
 
     def run(self, session: Session, due: Sequence[Claimer], capacity: int) -> float:
         """Send the pending outcomes, and claim up to `capacity` jobs from the queues in `due`.
@@ -411,8 +405,7 @@ class Rounds:
     ) -> None:
         """Run one round, and leave its jobs undelivered."""
         free = 0 if self._undelivered else self._in_flight.free_handlers()
-        turn = min(_MIN_BATCH, ceil(self._in_flight.starts_in(_ROTATION_S) / len(due)))
-        shares = _divide(wanted, free, due, max(1, turn))
+        shares = divide(wanted, free, due, self._in_flight.starts_in(ROTATION_S))
         batch = self._completer.take() if with_outcomes else []
         deliver = partial(self._deliver_during_round, session)
         try:
@@ -466,31 +459,3 @@ class Rounds:
             claims = self._claimers.jobs(reply)
             self._in_flight.add(claims, waited_s)
             self._on_claimed(claims)
-
-
-def _divide(
-    wanted: int, free: int, due: Sequence[Claimer], turn: int
-) -> dict[Claimer, tuple[int, int]]:
-    """Divide the wanted jobs and the free handlers among the first queues, as `n` and `capacity`.
-
-    The other queues come first in the next round.
-    """
-    is_prefetching = wanted > free
-    takes_turns = is_prefetching or len(due) > wanted  # fewer and larger claims cost less
-    shares: dict[Claimer, int] = {}
-    for claimer in due:
-        if wanted <= 0:
-            break
-        shares[claimer] = min(turn if takes_turns and claimer.has_backlog else 1, wanted)
-        wanted -= shares[claimer]
-    takers = [claimer for claimer in shares if is_prefetching and claimer.has_backlog] or [*shares]
-    for position, claimer in enumerate(takers):
-        extra = ceil(wanted / (len(takers) - position))
-        shares[claimer] += extra
-        wanted -= extra
-    divided = {}
-    for position, (claimer, n) in enumerate(shares.items()):
-        capacity = min(n, ceil(free / (len(shares) - position))) if is_prefetching else n
-        divided[claimer] = (n, capacity)
-        free -= capacity
-    return divided

@@ -12,8 +12,8 @@ import pytest
 from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.consume.claimers import Claimer
 from alkstore.consume.maintenance import QueueActivity
+from alkstore.consume.rotation import Claimer, Group, Rotation, divide
 from alkstore.worker import completer, dispatcher
 from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
@@ -165,6 +165,13 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
     assert claimed == {"q7"}
 
 
+def due_queues(n):
+    rotation = Rotation()
+    for number in range(n):
+        rotation.add(Claimer(str(number), QueueActivity(), Group()))
+    return rotation.upcoming(time.monotonic(), ())
+
+
 @pytest.mark.parametrize(
     ("wanted", "free", "backlogs", "shares"),
     [
@@ -176,18 +183,18 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
     ],
 )
 def test_a_round_divides_its_capacity_among_the_due_queues(wanted, free, backlogs, shares):
-    due = [Claimer(str(number), QueueActivity()) for number in range(len(backlogs))]
+    due = due_queues(len(backlogs))
     for claimer, backlog in zip(due, backlogs, strict=True):
         claimer.has_backlog = backlog == "y"
-    assert list(dispatcher._divide(wanted, free, due, 55).values()) == shares
+    assert list(divide(wanted, free, due, 55 * len(due)).values()) == shares
 
 
 @pytest.mark.parametrize(
     ("wanted", "free", "shares"), [(5, 1, [(2, 1), (2, 0), (1, 0)]), (3, 3, [(2, 2), (1, 1)])]
 )
 def test_many_queues_take_short_turns(wanted, free, shares):
-    due = [Claimer(str(number), QueueActivity()) for number in range(500)]
-    assert list(dispatcher._divide(wanted, free, due, 2).values()) == shares
+    due = due_queues(500)
+    assert list(divide(wanted, free, due, 2 * len(due)).values()) == shares
 
 
 @pytest.mark.parametrize(

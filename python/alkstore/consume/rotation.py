@@ -1,0 +1,314 @@
+"""Decides whose turn it is: base queues share a worker's jobs, and tenants share their queue's."""
+
+from __future__ import annotations
+
+import logging
+import time
+from bisect import bisect_left, insort
+from collections import OrderedDict, defaultdict
+from collections.abc import Container, Iterable, Sequence
+from itertools import chain, count, islice
+from math import ceil, inf
+from operator import attrgetter
+
+from ..calls import FETCH_BYTES
+from ..calls.arguments import NOTICE_TENANT, split_tenant
+from ..engines.notifier import Subscription
+from ..engines.retries import Backoff
+from .maintenance import QueueActivity
+
+log = logging.getLogger("alkstore")
+
+# Each claim and each batch of acks has a fixed cost, equal to that of about twenty jobs. While jobs
+# are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
+# least this size, instead of all getting a few jobs in every round. The turns are shorter if the
+# handlers would otherwise need more than ROTATION_S to get to every queue.
+_MIN_BATCH = 110
+ROTATION_S = 1.0
+_MAX_UPCOMING = 64  # a round considers this many queues of a group, which bounds its work
+_MAX_OWED = 250  # jobs; a group that has fallen further behind does not catch up
+_MAX_HOLD_S = 1.0  # a tenant's `next_due` may be later than the opening of the shared limit
+_MAX_LOCKED = 8  # after this many locked tenants in a row, the lock is probably the shared limit's
+_FORGET_SHARED_S = 60.0  # after a shared limit last stopped a claim
+_UNLIMITED = 2**31
+_TURNS, _BY_TURN = count(), attrgetter("turn")
+
+
+class Claimer:
+    """The claim state of one queue, for one worker or consume() loop. `Claimers` drives it."""
+
+    subscription: Subscription
+
+    def __init__(
+        self, queue: str, activity: QueueActivity, group: Group, is_tenant: bool = False
+    ) -> None:
+        self.queue = queue
+        self.activity = activity
+        self.group = group
+        self.is_tenant = is_tenant  # a listing found it, so it gets no wake-up notifications
+        self.turn = next(_TURNS)  # its place in the group, which it keeps while it is not due
+        self.is_due = False
+        self.timer_at = inf  # when a job will be due, or a backoff ends
+        self.was_listed = False  # by the last listing of tenants, and it has had no job since
+        self.is_at_limit = False  # its own limit stopped the last claim
+        self.polled_at = 0.0
+        self.served_at = 0.0  # when it last had a claim
+        self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
+        self.has_backlog = not is_tenant  # until a claim gets fewer jobs than it asked for
+        self.is_limited = False  # the last jobs that were claimed counted toward a limit
+        self.empty_claim_at: float | None = None  # set until a poll has said how long to wait
+        self.stopped_by: str | None = None  # of the last claim
+        self.alone_since = inf  # since when claims have stopped at a job that must run alone
+        self.is_suspect = False  # a failed round claimed from it, and none has succeeded since
+        self.found_empty = False  # no job is ready, not even a locked one
+        self.has_later_jobs = False  # the last poll reported a `next_due` time
+        self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
+        self.backoff_until = 0.0
+        self._backoff = Backoff()
+        self._turn_backoff = Backoff(max_s=1.0, first_s=0.002)
+        self._prefetch_backoff = Backoff(max_s=1.0)
+        self._prefetch_at = 0.0
+
+    def needs_handler(self, now: float) -> bool:
+        """True if the next job probably must not wait, so that a prefetch would not get it."""
+        like = self if self.served_at else self.group.last or self  # tenants tend to be alike
+        return like.is_limited or like.stopped_by == "capacity" or now < like._prefetch_at
+
+    def bounded(self, n: int, capacity: int) -> tuple[int, int]:
+        """Lower a claim's `n`. After a stop at the capacity, one job shows if prefetching works."""
+        return min(n, self.max_batch, capacity + 1 if self._prefetch_at else n), capacity
+
+    def record_claim(
+        self, wanted: tuple[int, int], sizes: list[int], stopped_by: str | None, requested_at: float
+    ) -> None:
+        """Record a claim's `n` and `capacity`, and the payload sizes of the jobs that it found."""
+        (n, capacity), now = wanted, time.monotonic()
+        self.served_at, self.stopped_by, self.is_suspect = now, stopped_by, False
+        self.alone_since = min(self.alone_since, now) if stopped_by == "alone" else inf
+        self.expects_jobs = bool(sizes) or stopped_by in ("capacity", "alone", "locked")
+        self.expects_jobs |= stopped_by == "shared_limit" and self.group.refused is not None
+        self.is_at_limit, self.was_listed = stopped_by == "limit", self.was_listed and not sizes
+        self.has_backlog = len(sizes) == n
+        self.empty_claim_at = None if self.expects_jobs else requested_at
+        if stopped_by == "locked":  # the other transaction's commit sends no wake-up
+            self.backoff_until = now + self._turn_backoff.next_s()
+        else:
+            self._turn_backoff.reset()
+        if stopped_by == "capacity":  # the more often this happens, the less a prefetch is worth
+            self._prefetch_at = now + self._prefetch_backoff.next_s()
+        elif len(sizes) > capacity:
+            self._prefetch_at = 0.0
+            self._prefetch_backoff.reset()
+        # Limit the next claim so that payloads of these sizes need no separate fetch.
+        self._record_success(len(sizes) * FETCH_BYTES // (2 * sum(sizes)) if sizes else _UNLIMITED)
+
+    def record_poll(self, due_s: float | None, now: float) -> float | None:
+        """Record the seconds until the queue's `next_due`, and return those until the next claim.
+
+        None means that only a notification or the next poll should cause one.
+        """
+        empty_claim_at, self.empty_claim_at = self.empty_claim_at, None
+        self.has_later_jobs, self.polled_at = due_s is not None, now
+        self.found_empty = due_s is None or due_s > 0
+        self.expects_jobs = not self.found_empty
+        if self.found_empty:
+            self.has_backlog, self.stopped_by, self.alone_since = False, None, inf
+            self._record_success()
+        if due_s is None or empty_claim_at is None or due_s > empty_claim_at - now:
+            return due_s
+        # A job that was already due when the claim began is locked by another transaction, and
+        # claiming again at once would spin until that ends.
+        self.expects_jobs = False
+        return None
+
+    def record_failure(self, now: float) -> float:
+        """Start a backoff, and return when it ends."""
+        self.max_batch = 1  # the result may have been too large
+        self.backoff_until = now + self._backoff.next_s()
+        self.empty_claim_at, self.found_empty = None, False
+        return self.backoff_until
+
+    def _record_success(self, fitting: int = _UNLIMITED) -> None:
+        self.max_batch = max(1, min(fitting, 2 * self.max_batch, _UNLIMITED))
+        if self._backoff.reset():
+            log.info("queue %r: claims are succeeding again", self.queue)
+
+
+class Group:
+    """A base queue and its tenants, which take turns and wait together for their shared limit."""
+
+    def __init__(self) -> None:
+        self.due: list[Claimer] = []  # sorted by turn
+        self.new: OrderedDict[Claimer, None] = OrderedDict()  # due tenants before their first turn
+        self.prefers_new = False  # the newest get every other turn, so they cannot starve the rest
+        self.last: Claimer | None = None  # of the last claim
+        self.jobs = 0.0  # its progress on the rotation's clock
+        self.served_at = 0.0
+        self.refused: Claimer | None = None  # by the shared limit; its poll says how long to wait
+        self.held_until = 0.0
+        self._refused_at = -inf
+        self._allowance = self._taken = 0  # jobs between the last two refusals, and since then
+        self._locked = 0
+        self._backoff = Backoff(max_s=0.1, first_s=0.002)
+
+    def is_shared(self, now: float) -> bool:
+        return now < self._refused_at + _FORGET_SHARED_S
+
+    def allowance(self, now: float) -> int:
+        """Estimate how many jobs the shared limit allows at a time."""
+        if self._locked >= _MAX_LOCKED:
+            return 0
+        return max(self._allowance, self._taken) if self.is_shared(now) else _UNLIMITED
+
+    def upcoming(self, now: float, paused: Container[str]) -> Iterable[Claimer]:
+        queues: Iterable[Claimer] = [self.refused] if self.refused else self.due
+        if self.new and not self.refused:
+            lanes = (
+                (reversed(self.new), queues) if self.prefers_new else (queues, reversed(self.new))
+            )
+            queues = chain(chain.from_iterable(zip(*lanes, strict=False)), queues)
+        if paused:
+            queues = (claimer for claimer in queues if claimer.queue not in paused)
+        n = min(self.allowance(now) + 1, _MAX_UPCOMING)
+        return islice(dict.fromkeys(islice(queues, 2 * n)), n)  # new tenants appear twice
+
+    def record_claim(self, claimer: Claimer, jobs: int, stopped_by: str | None, now: float) -> None:
+        self.last = claimer
+        if stopped_by == "locked":
+            if claimer.stopped_by != "locked":  # or one tenant's own lock would hold up the others
+                self._locked += 1
+                if self._locked >= _MAX_LOCKED and self.held_until <= now:
+                    self.hold(now + self._backoff.next_s())
+        elif jobs or stopped_by != "shared_limit":
+            self._taken, self._locked = self._taken + max(1, jobs), 0
+            self._backoff.reset()
+        elif not self.refused and (claimer.is_tenant or len(self.due) > 1):
+            self.refused, self._refused_at = claimer, now
+            self._allowance, self._taken = self._taken, 0
+
+    def wait_for_limit(self, due_s: float, now: float) -> None:
+        self.hold(now + (min(due_s, _MAX_HOLD_S) if due_s > 0 else self._backoff.next_s()))
+
+    def hold(self, until: float) -> None:
+        self.held_until, self.refused = until, None
+
+
+class Rotation:
+    """The queues that are due. The group that has had the fewest jobs comes first.
+
+    This is start-time fair queuing: a group that lacks jobs is moved up to the clock, so that it
+    cannot save up turns.
+    """
+
+    def __init__(self) -> None:
+        self.groups: dict[Group, None] = {}  # those with due queues, as an ordered set
+        self._by_base: defaultdict[str, Group] = defaultdict(Group)
+        self._clock = 0.0  # the most jobs that any group has had before a claim
+
+    def group(self, queue: str) -> Group:
+        """Return a queue's group. Notices have their own, because no shared limit holds them."""
+        base, tenant = split_tenant(queue)
+        return self._by_base[queue if tenant == NOTICE_TENANT else base]
+
+    def add(self, claimer: Claimer) -> None:
+        if not (group := claimer.group).due:
+            self.groups[group], group.jobs = None, max(group.jobs, self._clock)
+        if not claimer.is_due:
+            claimer.is_due = True
+            insort(group.due, claimer, key=_BY_TURN)
+            if claimer.is_tenant and not claimer.served_at:
+                group.new[claimer] = None
+
+    def discard(self, claimer: Claimer) -> None:
+        if claimer.is_due:
+            claimer.is_due, group = False, claimer.group
+            del group.due[bisect_left(group.due, claimer.turn, key=_BY_TURN)]
+            group.new.pop(claimer, None)
+            if claimer is group.refused or not group.due:
+                group.hold(0.0)
+            if not group.due:
+                del self.groups[group]
+
+    def upcoming(self, now: float, paused: Container[str]) -> list[Claimer]:
+        """Return the next queues of each group that is not held."""
+        groups = [group for group in self.groups if group.held_until <= now]
+        if len(groups) == 1 and len(groups[0].due) == 1 and not paused:
+            return groups[0].due.copy()
+        # A group that is ahead by a batch of short jobs must not wait for as many long ones.
+        groups.sort(key=lambda group: (min(group.served_at, now - ROTATION_S), group.jobs))
+        return [claimer for group in groups for claimer in group.upcoming(now, paused)]
+
+    def record_claim(self, claimer: Claimer, n: int, jobs: int, stopped_by: str | None) -> None:
+        """End a queue's turn, unless it could not use it. Call before `Claimer.record_claim`."""
+        group, now = claimer.group, time.monotonic()
+        group.record_claim(claimer, jobs, stopped_by, now)
+        has_others = len(group.due) > 1
+        if not has_others:
+            claimer.turn = next(_TURNS)
+            group.new.clear()
+        elif jobs or stopped_by in (None, "limit"):
+            group.prefers_new = claimer is group.due[0]
+            self.discard(claimer)
+            claimer.turn, claimer.served_at = next(_TURNS), now
+            self.add(claimer)
+        # Tenants with few jobs each fill only part of their group's share, and the rest is owed.
+        has_more = jobs == n or (has_others and stopped_by in (None, "limit"))
+        start = max(group.jobs, self._clock - (_MAX_OWED if has_more else 0))
+        self._clock = max(self._clock, start)
+        group.jobs = start + (jobs or (1 / 8 if has_more else 1))  # empty claims take time too
+        if int(group.jobs) > int(start):
+            group.served_at = now
+
+
+def divide(
+    wanted: int, free: int, due: Sequence[Claimer], starts: float
+) -> dict[Claimer, tuple[int, int]]:
+    """Divide the wanted jobs and the free handlers among the first queues, as `n` and `capacity`.
+
+    `starts` is the number of jobs that the handlers start in ROTATION_S.
+    """
+    if len(due) == 1 and len(due[0].group.due) <= 1:
+        return {due[0]: (wanted, min(wanted, free))}
+    groups: defaultdict[Group, list[Claimer]] = defaultdict(list)
+    for claimer in due:
+        groups[claimer.group].append(claimer)
+    is_prefetching, starts, now = wanted > free, starts / len(groups), time.monotonic()
+    first, *others = groups
+    owed = 0
+    if others and len(first.due) > 1:
+        owed = max(0, min(int(others[0].jobs - first.jobs), wanted - len(groups)))
+    backlogs = [len(queues) > 1 or queues[0].has_backlog for queues in groups.values()]
+    totals = _split(wanted - owed, backlogs, starts, is_prefetching)
+    totals[0] += owed
+    shares: dict[Claimer, int] = {}
+    for (group, queues), total in zip(groups.items(), totals, strict=False):
+        size = len(group.due)
+        # Short turns keep the first tenants from taking all that a shared limit allows.
+        most = max(1, group.allowance(now) // (4 * size)) if size > 1 else total
+        backlogs = [claimer.has_backlog for claimer in queues]
+        sizes = _split(total, backlogs, min(most, starts / size), is_prefetching)
+        shares.update((each, min(n, most)) for each, n in zip(queues, sizes, strict=False))
+    divided = {}
+    for position, (claimer, n) in enumerate(shares.items()):
+        capacity = min(n, ceil(free / (len(shares) - position))) if is_prefetching else n
+        divided[claimer] = (n, capacity)
+        free -= capacity
+    return divided
+
+
+def _split(wanted: int, backlogs: list[bool], turn: float, is_prefetching: bool) -> list[int]:
+    """Split jobs among the first groups or queues. The others come first in the next round."""
+    takes_turns = is_prefetching or len(backlogs) > wanted  # fewer and larger claims cost less
+    batch = max(1, min(_MIN_BATCH, ceil(turn))) if takes_turns else 1
+    shares: list[int] = []
+    for has_backlog in backlogs:
+        if wanted <= 0:
+            break
+        shares.append(min(batch if has_backlog else 1, wanted))
+        wanted -= shares[-1]
+    takers = [i for i in range(len(shares)) if is_prefetching and backlogs[i]] or range(len(shares))
+    for position, taker in enumerate(takers):
+        extra = ceil(wanted / (len(takers) - position))
+        shares[taker] += extra
+        wanted -= extra
+    return shares

@@ -1,0 +1,226 @@
+"""How a worker shares its jobs among base queues and tenants, and how much work that takes."""
+
+import sys
+import time
+from collections import Counter
+from contextlib import ExitStack, contextmanager
+from types import SimpleNamespace
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore import Worker
+from alkstore.calls.arguments import NOTICE_TENANT
+from alkstore.consume import claimers
+from alkstore.consume.claimers import Claimers
+from alkstore.consume.rotation import divide
+from alkstore.engines.wakeup import Wakeup
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import LONG_S, running
+
+
+@pytest.fixture
+def asked(store, monkeypatch):
+    """Counts the listings, which it makes frequent, and the queues in claims and polls."""
+    counts = Counter()
+
+    def count(method, name, size):
+        original = getattr(Claimers, method)
+
+        def counted(self, *arguments, **options):
+            counts[name] += size(arguments[1])
+            return original(self, *arguments, **options)
+
+        monkeypatch.setattr(Claimers, method, counted)
+
+    count("request", "queues", len)
+    count("_poll", "queues", len)
+    count("_record_listing", "listings", lambda _: 1)
+    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", 0.02)
+    monkeypatch.setattr(claimers, "_MAX_LISTING_SHARE", 0.5)
+    return counts
+
+
+def queues_asked_during(listings, asked):
+    before = asked.copy()
+    until(lambda: asked["listings"] >= before["listings"] + listings)
+    return asked["queues"] - before["queues"]
+
+
+def fill(store, name, tenants, jobs):
+    queue = store.queue(name)
+    with store.transaction() as tx:
+        for each in [queue.tenant(f"{n:04}") for n in range(tenants)] or [queue]:
+            each.enqueue_batch(range(jobs), tx=tx)
+    return queue
+
+
+@contextmanager
+def serving(store, *queues, **options):
+    """Run a worker, and yield the queue names of the jobs that it has run."""
+    served = []
+    handlers = dict.fromkeys(queues, lambda job: served.append(job.queue))
+    with running(store, handlers, **{"tenants": True, "poll_s": LONG_S} | options):
+        yield served
+
+
+@pytest.mark.parametrize(("tenants", "other_tenants"), [(900, 0), (100, 3)])
+@pytest.mark.parametrize(
+    ("concurrency", "prefetch", "jobs"), [(1, 0, 100), (50, 0, 800), (1, 20, 500), (50, 100, 1700)]
+)
+def test_busy_base_queues_get_equal_shares(
+    store, tenants, other_tenants, concurrency, prefetch, jobs
+):
+    fill(store, "a", tenants, 1000 // tenants)
+    fill(store, "b", other_tenants, 1000)
+    with serving(store, "a", "b", concurrency=concurrency, prefetch=prefetch) as served:
+        until(lambda: len(served) >= jobs)
+    assert 0.45 <= sum(queue[0] == "a" for queue in served[:jobs]) / jobs <= 0.55
+
+
+@pytest.mark.parametrize("tenant", ["new", NOTICE_TENANT])
+def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
+    store, gate, asked, monkeypatch, tenant
+):
+    queue = fill(store, "q", 200, 2)
+    monkeypatch.setattr("alkstore.worker.dispatcher._MAX_SLEEP_S", 0.02)
+    with running(store, {queue: gate}, tenants=True, prefetch=0):
+        until(lambda: gate.begun)
+        job_id = store.queue(f"q/tenant={tenant}").enqueue(1)
+        queues_asked_during(2, asked)
+        gate.open()
+        until(lambda: job_id in gate.begun)
+    assert gate.begun.index(job_id) <= 3
+
+
+@pytest.mark.parametrize("concurrency", [1, 20])
+def test_tenants_and_their_base_queue_take_turns_at_a_shared_slot(store, concurrency):
+    fill(store, "q", 4, 10)
+    fill(store, "q", 0, 10).set_shared_limit(concurrency=1)
+    with serving(store, "q", concurrency=concurrency) as served:
+        until(lambda: len(served) == 50)
+    assert sorted(Counter(served[:40]).values()) == [8] * 5
+
+
+def test_tenants_take_turns_at_a_shared_rate_of_one(store):
+    fill(store, "q", 3, 10).set_shared_limit(rate=1)
+    with serving(store, "q", concurrency=10) as served:
+        until(lambda: len(served) >= 3)
+    assert len(set(served[:3])) == 3
+
+
+def test_each_allowance_of_a_shared_rate_is_divided(store):
+    fill(store, "q", 3, 100).set_shared_limit(rate=12)
+    with serving(store, "q", concurrency=50) as served:
+        until(lambda: len(served) >= 36)
+    assert len(set(served[24:36])) == 3
+
+
+def test_workers_fill_the_shared_slots_and_serve_every_tenant(store, target, gate):
+    fill(store, "q", 10, 30).set_shared_limit(concurrency=5)
+    served = []
+
+    def handle(job):
+        served.append(job.tenant)
+        gate(job)
+
+    with ExitStack() as stack:
+        for _ in range(3):
+            own = stack.enter_context(alkstore.open(target))
+            stack.enter_context(running(own, {"q": handle}, concurrency=2, tenants=True))
+        until(lambda: len(gate.begun) == 5)
+        gate.open()
+        until(lambda: len(served) >= 150)
+    counts = Counter(served[:150])
+    assert len(counts) == 10
+    assert min(counts.values()) >= 9
+
+
+def test_tenants_wait_together_for_a_shared_limit_which_holds_nothing_else(store, asked):
+    queue = fill(store, "q", 300, 1)
+    queue.set_shared_limit(rate=1, per_s=3600)
+    with serving(store, "q", "other", concurrency=10) as served:
+        queues_asked_during(5, asked)
+        for name in ("other", f"q/tenant={NOTICE_TENANT}"):
+            store.queue(name).enqueue(1)
+        until(lambda: len(served) == 3)
+        assert asked["queues"] < 100
+        queue.set_shared_limit()
+        until(lambda: len(served) == 302)
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_an_open_claim_under_a_shared_limit_does_not_cause_a_claim_for_each_tenant(
+    store, target, asked
+):
+    fill(store, "q", 500, 1).set_shared_limit(concurrency=50)
+    with psycopg.connect(target) as other:
+        other.execute("SELECT * FROM alkstore.claim('q/tenant=0000', 'other')")
+        with serving(store, "q", concurrency=10) as served:
+            queues_asked_during(10, asked)
+            assert asked["queues"] < 300
+            other.commit()
+            until(lambda: len(served) == 499)
+
+
+@pytest.mark.parametrize("tenants", [0, 2])
+def test_a_burst_waits_for_a_shared_rate(store, tenants):
+    served = []
+    fill(store, "q", tenants, 1 if tenants else 2).set_shared_limit(rate=1)
+    Worker(store, {"q": served.append}, tenants=bool(tenants), burst=True).run()
+    assert len(served) == 2
+
+
+def test_a_burst_does_not_wait_for_a_shared_limit_that_holds_no_job(store, asked):
+    served, queue = [], fill(store, "q", 1, 1)
+    queue.set_shared_limit(rate=1, per_s=3600)
+    for each in (queue, queue.tenant("0000")):
+        each.enqueue(1, delay_s=3600)
+    Worker(store, {queue: served.append}, tenants=True, burst=True).run()
+    assert len(served) == 1
+
+
+def test_a_listing_polls_only_a_few_held_tenants(store, asked):
+    queue = fill(store, "q", 100, 2)
+    queue.set_limit(rate=1, per_s=3600, per_tenant=True)
+    with serving(store, "q", concurrency=10) as served:
+        until(lambda: len(served) == 100)
+        until(lambda: 0 < queues_asked_during(5, asked) < 100)
+        queue.set_limit(per_tenant=True)
+        until(lambda: len(served) == 200)
+
+
+def test_held_tenants_are_polled_every_poll_interval(store, asked, monkeypatch):
+    monkeypatch.setattr(claimers, "_EARLY_POLLS", 0)
+    queue = fill(store, "q", 10, 2)
+    queue.set_limit(rate=1, per_s=3600, per_tenant=True)
+    with serving(store, "q", poll_s=0.2) as served:
+        until(lambda: len(served) == 10 and queues_asked_during(3, asked) < 10)
+        queue.set_limit(per_tenant=True)
+        until(lambda: len(served) == 20)
+
+
+def test_the_work_of_a_round_does_not_grow_with_the_due_or_waiting_tenants(local):
+    def steps(tenants):
+        state, events = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True), []
+        session = SimpleNamespace(run_round=lambda work: ([], {}, {}))
+        listed = [state._claimer(f"q/tenant={n}") for n in range(tenants)]
+        state._record_listing(listed, time.monotonic())
+        for claimer in listed[::2]:
+            state._postpone(claimer, time.monotonic() + 3600)
+
+        def trace(frame, event, argument):
+            events.append(event)
+            return trace
+
+        with state.subscribed(), ExitStack() as stack:
+            stack.callback(sys.settrace, sys.gettrace())
+            sys.settrace(trace)
+            for _ in range(20):
+                state.request(session, divide(10, 10, state.due(), 0), {})
+                state.defer()
+                state.due_in_s()
+        return len(events)
+
+    assert steps(10_000) <= 1.1 * steps(1000)
