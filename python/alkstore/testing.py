@@ -409,22 +409,21 @@ class _Jobs:
         store, calls = self._store, self._calls
         claim = partial(claim_jobs, store, queue, "drain", 1)
         jobs: list[JobHandle[Any]] = self._execute(claim)
-        if jobs or queue not in self._execute(calls.limited_backlogs):
-            return jobs
-        # Lift the limit for one claim. The transaction hides that from handlers and other workers.
-        # A tenant without a limit of its own inherits that of the prefix.
         base, tenant = split_tenant(queue)
+        if jobs or {queue, base}.isdisjoint(self._execute(calls.limited_backlogs)):
+            return jobs
+        # Lift the limits for one claim. The transaction hides that from handlers and other workers.
+        # A tenant without a limit of its own inherits that of the prefix.
         names = [tenant_prefix(base), queue] if tenant else [queue]
-        rows = {name: self._execute(partial(calls.limits, name)) for name in names}
-        limits = {name: Limit(*found[0])._asdict() for name, found in rows.items() if found}
-
-        def set_limit(name: str, **limit: int | None) -> None:
-            self._execute(lambda: calls.boolean("set_limit", queue=name, **limit).within(tx))
-
+        limits = [
+            (partial(calls.boolean, f"set_{kind}", queue=name), Limit(*row)._asdict())
+            for kind, name in [("shared_limit", base), *(("limit", name) for name in names)]
+            for row in self._execute(partial(calls.limits, name, f"{kind}s"))
+        ]
         with store.transaction() as tx:
-            for name in limits:
-                set_limit(name)
+            for set_limit, _ in limits:
+                self._execute(partial(set_limit().within, tx))
             admitted: list[JobHandle[Any]] = self._execute(lambda: claim(tx))
-            for name, limit in limits.items():
-                set_limit(name, **limit)
+            for set_limit, limit in limits:
+                self._execute(partial(set_limit(**limit).within, tx))
         return admitted

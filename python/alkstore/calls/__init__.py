@@ -237,7 +237,7 @@ class Calls(Protocol):
         """Return the names of the queues of these queues' tenants that have claimable jobs."""
 
     def limited_backlogs(self) -> Call[set[str]]:
-        """Return the limited queues in which a claim would find a job if they had no limit."""
+        """Return the limited queues with a backlog, and those whose shared limit holds a job."""
 
     def postponed_parents(self, queues: Sequence[str]) -> Call[set[str]] | None:
         """Return the queues in which a claim has postponed a parent, if the engine does that."""

@@ -85,3 +85,13 @@ def test_an_async_drain_with_a_snoozed_job_in_the_only_slot(store, target):
 
     assert asyncio.run(main()) == 2
     assert enqueued(store, "q") == ["snooze"]
+
+
+def test_a_shared_limit_holds_no_job_back_and_stays_in_place(store, clock):
+    queue, limits = store.queue("q"), []
+    queue.set_shared_limit(rate=1, per_s=3600)
+    queue.set_limit(rate=1, per_s=60, per_tenant=True)
+    for each in (queue, queue.tenant("a"), queue.tenant("b")):
+        each.enqueue_batch([1, 2])
+    assert drain(store, {queue: lambda job: limits.append(queue.get_shared_limit())}) == 6
+    assert [*limits, queue.get_shared_limit()] == [Limit(None, 1, 3600)] * 7
