@@ -344,11 +344,11 @@ class QueueBase(Generic[Tx]):
     def purge_history(self, older_than_s: Duration, *, tx: Tx | None = None) -> Operation[int]:
         """Delete this queue's and its tenants' history of at least this age, or all of it with 0.
 
-        Returns the number of deleted records. It works in steps, like `Queue.cancel_batch()`.
+        Returns the number of deleted records. It works in steps, like `App.erase_tenant()`.
         """
         age_s = whole_seconds("older_than_s", older_than_s)
         step = partial(self._calls.erase, "purge_history", queue=self._queue, older_than_s=age_s)
-        return batches.all_steps(self._calls, step, tx, "history records: purge them again")
+        return batches.all_steps(self._calls, step, tx, "the history: purge it again", scans=True)
 
     @call_method
     def set_dead_notice(self, notice_queue: str | None, *, tx: Tx | None = None) -> Call[bool]:

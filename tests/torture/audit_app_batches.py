@@ -6,6 +6,7 @@ import math
 from collections import Counter
 from collections.abc import Iterator
 
+from tests.model.tenants import base_queue
 from tests.torture.app_history import AppHistory, Job
 
 REQUIRED = (
@@ -50,6 +51,8 @@ def check_outcomes(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         seen = {(id, queue): outcome or "live" for id, queue, outcome in run.arguments["children"]}
         for child in job.children:
             state = seen.pop((child.id, child.queue), "done")
+            if child.is_erasable:  # An erasure removes the tenant from the name.
+                state = seen.pop((child.id, base_queue(child.queue)), state)
             if state not in possible_states(job, child):
                 yield f"{job} saw {child} as {state} instead of {child.state}"
         if seen:
@@ -79,7 +82,8 @@ def check_continuations(history: AppHistory, stats: Counter[str]) -> Iterator[st
 
 
 def may_be_cancelled_alone(job: Job) -> bool:
-    return any(call.possible and call.result is not False for call in job.named("cancel"))
+    cancels = job.named("cancel")
+    return job.is_erasable or any(call.possible and call.result is not False for call in cancels)
 
 
 def check_cancels(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
@@ -112,7 +116,7 @@ def check_counts(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
                 if not are_possible(call.result, [ever_states(child) for child in job.children]):
                     yield f"get_progress of {job} returned {call.result}"
         state, *counts = rows.pop(job.id, ["missing"])
-        if job.state == "live":
+        if job.state == "live" or (job.is_erasable and state == "missing"):
             continue
         stats["final counts"] += 1
         states = [final_states(job, child) for child in job.children]

@@ -19,6 +19,7 @@ Step = Callable[[int], Call[tuple[int, bool]]]  # takes n, and returns (deleted,
 
 BATCH_SIZE = 1000
 LOCKED_TIMEOUT_S = 30.0  # the holder of a lock may be waiting for the caller's own transaction
+SCAN_TIMEOUT_S = 600.0  # the steps of a scan also delete nothing while they pass other rows
 _LOCKED_PAUSE_S = 0.02
 _QUERY_CANCELED = "57014"  # the SQLSTATE that a statement_timeout raises
 _LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
@@ -76,16 +77,19 @@ def in_steps(calls: Calls, execute: Execute, step: Step) -> Iterator[int]:
         time.sleep(0 if deleted else _LOCKED_PAUSE_S)
 
 
-def all_steps(calls: Calls, step: Step, tx: object, locked: str) -> Operation[int]:
+def all_steps(
+    calls: Calls, step: Step, tx: object, locked: str, scans: bool = False
+) -> Operation[int]:
     """Describe all steps. Without progress they raise Busy, whose message ends in `locked`."""
+    timeout_s = SCAN_TIMEOUT_S if scans and tx is None else LOCKED_TIMEOUT_S
     progress_at = time.monotonic()
 
     def checked(deleted: int) -> int:
         nonlocal progress_at
         if deleted:
             progress_at = time.monotonic()
-        elif time.monotonic() - progress_at > LOCKED_TIMEOUT_S:
-            raise Busy(f"another transaction has locked {locked}")
+        elif time.monotonic() - progress_at > timeout_s and not calls.SINGLE_WRITER:
+            raise Busy(f"another transaction seems to have locked {locked}")
         return deleted
 
     def in_tx() -> Script[int]:

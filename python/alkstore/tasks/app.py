@@ -208,8 +208,9 @@ class App:
             The number of deleted rows.
 
         Raises:
-            InvalidName: `tenant` is empty or has another type.
-            Busy: Other transactions kept the remaining rows locked for 30 seconds.
+            InvalidName: `tenant` is empty or reserved, or has another type.
+            Busy: The steps deleted nothing for 10 minutes, or 30 seconds with `tx`. Usually, another
+                transaction has locked the remaining rows.
         """
         return self._database.store(tx).erase_tenant(tenant, tx=tx)
 

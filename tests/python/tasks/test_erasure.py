@@ -51,11 +51,11 @@ def test_an_erasure_gives_up_on_a_locked_job_and_can_be_repeated(roles, monkeypa
     with closing(App(roles.create("operator"))) as app, psycopg.connect(roles.pg_url) as other:
         roles.owner.execute("SELECT alkstore.enqueue('q/tenant=a', '1')")
         other.execute("SELECT alkstore.claim('q/tenant=a', 'w')")
-        monkeypatch.setattr(batches, "LOCKED_TIMEOUT_S", 0.1)
+        monkeypatch.setattr(batches, "SCAN_TIMEOUT_S", 0.1)
         with pytest.raises(Busy, match="erase it again"):
             app.erase_tenant("a")
         other.commit()
-        monkeypatch.setattr(batches, "LOCKED_TIMEOUT_S", 60)
+        monkeypatch.setattr(batches, "SCAN_TIMEOUT_S", 60)
         assert app.erase_tenant("a") == 1
 
 

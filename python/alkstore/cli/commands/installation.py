@@ -65,7 +65,7 @@ _ACTIVITY = """(
 # For each PostgreSQL table: its source in SQLite, and expressions for the columns that cannot be
 # copied by name. Locks are not copied, because their holders are connected to the file. Messages
 # are not copied either, because they are transient, and neither are receipts, because no job is
-# in flight.
+# in flight. An unfinished erasure or purge starts its scan again.
 _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_job": ("__alkstore_job_2", _SIDE_TABLE_COLUMNS | _JOB_STATE_COLUMNS),
     "_dead_job": ("__alkstore_dead_job", _SIDE_TABLE_COLUMNS),
