@@ -48,6 +48,9 @@ SELECT e.json, e.value, max((
        WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
          AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
     UNION ALL
+    SELECT CASE WHEN instr(e.value, '/tenant=')  -- a claim has to set many expired jobs aside (tenants.sql)
+      AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
+    UNION ALL
     SELECT
       (SELECT j.due_at FROM __alkstore_job_2 j
        WHERE j.queue = e.value AND j.ready = 0
