@@ -58,7 +58,8 @@ Example:
   SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage;';
 
 -- This works like limit_usage. It looks for a backlog only if a limit is used up, because the search may pass the jobs of paused
--- tenants and, if no job is ready, the index entries of delayed ones.
+-- tenants and, if no job is ready, the index entries of delayed ones. With IS NULL in place of coalesce, a planner without statistics
+-- would expect a single job, and sort the whole backlog.
 CREATE OR REPLACE VIEW alkstore.shared_limits AS
 SELECT
   l.base AS queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s, u.slots_in_use,
@@ -69,19 +70,19 @@ SELECT
     WHEN coalesce(
       (SELECT true FROM alkstore._job j
        WHERE j.queue = l.base
-         AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+         AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
       (SELECT true FROM alkstore._job j
        WHERE j.queue = l.base
-         AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+         AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, j.due_at LIMIT 1),
       (SELECT true FROM alkstore._job j
        WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
-         AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+         AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
       (SELECT true FROM alkstore._job j
        WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
-         AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+         AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, j.due_at LIMIT 1))
     THEN CASE WHEN u.slots_in_use >= l.concurrency THEN 'concurrency' ELSE 'rate' END
   END AS held_by

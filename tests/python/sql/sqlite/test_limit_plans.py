@@ -77,6 +77,6 @@ def test_a_sweep_does_not_make_a_tenant_reread_its_delayed_jobs() -> None:
         INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
         {TENANT_CLAIM};
         INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=1', 1, 1);
-        INSERT INTO alkstore_sweep_expired(queue) VALUES ('q')""")
+        INSERT INTO alkstore_sweep_expired(queue) VALUES ('q')""").fetchall()
     assert database.costs({"claim": (TENANT_CLAIM, [("2",)])})["claim"] < 3000
     database.connection.close()
