@@ -129,8 +129,8 @@ def test_a_shared_limit_covers_all_tenants(site, operator):
         in_use.append(site.sql(usage)[0][0])
         done.append(job.id)
 
-    with site.open("worker") as store, running(store, {"shared": handle}, concurrency=4):
-        until(lambda: sorted(done) == job_ids)
+    site.burst({"shared": handle}, concurrency=4)
+    assert sorted(done) == job_ids
     assert max(in_use) <= 2
 
 
