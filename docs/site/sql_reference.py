@@ -96,6 +96,7 @@ TOPICS = {
         "queue_totals": "tenant-stats",
         "tenant_stats": "tenant-stats",
         "erase_tenant": "erase-tenant",
+        "deleted": "erase-tenant purge-history",
     },
     "Concurrency and rate limits": {
         "set_limit": "limit limit-concurrency limit-rate limit-wait",

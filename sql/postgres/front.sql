@@ -229,6 +229,56 @@ BEGIN
     SELECT CASE WHEN date_trunc('second', g.run_at) <= retired_at THEN timestamptz '0001-01-01 00:00:00+00' ELSE g.run_at END
     FROM unnest(run_times) WITH ORDINALITY g (run_at, position) ORDER BY g.position);
 END $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.shares_slots(text) RETURNS boolean LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(split_part($1, '/tenant=', 1));
+  SELECT EXISTS (SELECT 1 FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name($1) AND l.concurrency IS NOT NULL);
+$$;
+
+-- The router's _wake_freed (queue/shared_limit.sql). Asking the shard costs less than waking every worker of the base queue.
+CREATE OR REPLACE FUNCTION alkstore_front.wake_freed(queue text) RETURNS text LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF strpos(queue, '/tenant=') > 0 THEN
+    PERFORM alkstore._wake(split_part(queue, '/tenant=', 1)) WHERE alkstore_front.shares_slots(queue);
+  END IF;
+  RETURN alkstore._wake(queue);
+END $$;
+
+-- erase_tenant takes one shard after another. A shard that is done starts its scan again if it is called, so calls on all shards
+-- might never be done together. This table has the shard that each unfinished erasure has reached, and is trusted for an hour.
+CREATE TABLE IF NOT EXISTS alkstore_front.erasure (tenant text COLLATE "C" PRIMARY KEY, shard integer NOT NULL, saved_at timestamptz NOT NULL);
+
+CREATE OR REPLACE FUNCTION alkstore_front.erasure_shard(text) RETURNS integer LANGUAGE sql
+AS $$ SELECT coalesce((SELECT e.shard FROM alkstore_front.erasure e WHERE e.tenant = $1), 0) $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.erase_in_order(name text, n bigint, OUT deleted bigint, OUT done boolean) LANGUAGE plpgsql
+AS $$
+DECLARE
+  shards integer := (
+    SELECT count(*) FROM pg_foreign_server s, pg_options_to_table(s.srvoptions) o
+    WHERE s.srvname = 'alkstore' AND o.option_name ~ '^p(artition_)?[0-9]+$');
+  step record;
+BEGIN
+  deleted := 0;
+  done := false;
+  IF NOT pg_try_advisory_xact_lock(hashtextextended('alkstore.erase_tenant ' || name, 0)) THEN
+    RETURN;
+  END IF;
+  DELETE FROM alkstore_front.erasure e WHERE e.tenant = name AND (e.saved_at < alkstore._now() - interval '1 hour' OR e.shard >= shards);
+  FOR reached IN alkstore_front.erasure_shard(name) .. shards - 1 LOOP
+    SELECT * INTO step FROM alkstore_front.erase_tenant(name, coalesce(n, 1000) - deleted);
+    deleted := deleted + step.deleted;
+    INSERT INTO alkstore_front.erasure VALUES (name, reached + step.done::integer, alkstore._now())
+    ON CONFLICT (tenant) DO UPDATE SET shard = excluded.shard, saved_at = excluded.saved_at;
+    IF NOT step.done THEN
+      RETURN;
+    END IF;
+  END LOOP;
+  DELETE FROM alkstore_front.erasure e WHERE e.tenant = name;
+  done := true;
+END $$;
 $script$;
 
 -- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages and grants.
@@ -308,7 +358,7 @@ WITH call AS (
     CASE
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'trigger_run', 'pause_schedule', 'resume_schedule',
-        'check_out', 'payload_limit', 'set_payload_limit', 'erase_tenant') THEN NULL
+        'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
       WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, ''/tenant='', 1)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
       WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, ''/tenant='', 1)'
@@ -333,7 +383,8 @@ SELECT
     'AS $$ CLUSTER ''alkstore''; RUN ON %4$s; TARGET alkstore.%1$I; $$;',
     c.name, c.sent, CASE WHEN c.route IS NULL AND c.shape <> 'set' THEN 'SETOF ' ELSE '' END || c.result,
     -- A NULL name is routed like the empty one, so that a shard rejects it with the usual error.
-    coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL'))
+    CASE c.name WHEN 'erase_tenant' THEN 'alkstore_front.erasure_shard($1)'
+      ELSE coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL') END)
   || format(
     :'outer', 'alkstore.' || c.name, c.arguments, c.result, CASE c.shape WHEN 'value' THEN format('answer %s;', c.result) END,
     concat_ws(
@@ -383,7 +434,7 @@ SELECT
   answer := %s$$
           WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
     USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
-          WHEN c.name = 'erase_tenant' THEN 'SELECT sum(e.deleted), bool_and(e.done) INTO deleted, done FROM %s e'
+          WHEN c.name = 'erase_tenant' THEN 'SELECT * FROM alkstore_front.erase_in_order($1, $2) INTO deleted, done'
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
           WHEN c.shape = 'value' THEN 'answer := %s'
@@ -391,7 +442,8 @@ SELECT
           WHEN c.shape = 'record' THEN 'SELECT * FROM %s INTO ' || c.outputs
           WHEN c.shape = 'void' THEN 'PERFORM FROM %s'
         END, c.inner_call, c.name),
-      'PERFORM alkstore._wake(' || c.wakes || ')' || CASE
+      CASE WHEN c.name ~ '^(ack|retry|release|fail|cancel|settle|sweep)' THEN 'PERFORM alkstore_front.wake_freed('
+        ELSE 'PERFORM alkstore._wake(' END || c.wakes || ')' || CASE
         WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'
         WHEN c.name = 'cancel_batch' THEN ' WHERE cancelled > 0'
         WHEN c.name = 'settle_batch' THEN ' WHERE FOUND AND (''heartbeat'' = ALL (outcomes)) IS NOT TRUE'

@@ -31,7 +31,8 @@
 --   AK002 invalid_payload, AK003 invalid_option or AK004 invalid_spec. Before SQLite 3.47 it must be a literal, which is why
 --   the checks spell out one message per argument.
 -- - RETURNING on a view only echoes the arguments. A call with a larger result stores it in a result table (__alkstore_claimed,
---   __alkstore_cancelled, __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads in the same transaction.
+--   __alkstore_cancelled, __alkstore_deleted, __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads
+--   in the same transaction.
 --
 -- Locking
 --

@@ -108,6 +108,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._batch_tally")
         self.run("DELETE FROM alkstore._ended_batch")
         self.run("DELETE FROM alkstore._receipt")
+        self.run("DELETE FROM alkstore._deletion_scan")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
         self.run("DELETE FROM alkstore._consumer")
@@ -331,7 +332,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     blocks_lazily = False
 
-    ERASED = "RETURNING (SELECT deleted FROM alkstore_erased), (SELECT done FROM alkstore_erased)"
+    DELETED = "(SELECT deleted FROM alkstore_deleted), (SELECT done FROM alkstore_deleted)"
     FROZEN_CLOCK = """
         CREATE TABLE test_clock (now INTEGER NOT NULL);
         INSERT INTO test_clock VALUES (0);
@@ -355,7 +356,7 @@ class Sqlite(Driver, streams.Sqlite):
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
         batches = ("child", "batch", "ended_batch")
-        tenants = ("inherited_limit", "sweep_mark")
+        tenants = ("inherited_limit", "sweep_mark", "deletion_scan")
         for table in (*jobs, *others, *batches, *tenants, "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
@@ -475,12 +476,12 @@ class Sqlite(Driver, streams.Sqlite):
         return sorted(self.run("SELECT * FROM alkstore_shared_limits"))
 
     def erase_tenant(self, tenant: str, n: int | None) -> Row:
-        sql = f"INSERT INTO alkstore_erase_tenant(tenant, n) VALUES (?, ?) {self.ERASED}"
+        sql = f"INSERT INTO alkstore_erase_tenant(tenant, n) VALUES (?, ?) RETURNING {self.DELETED}"
         return self.run(sql, tenant, n)[0]
 
     def purge_history(self, queue: str, older_than_s: int, n: int | None) -> Row:
         sql = "INSERT INTO alkstore_purge_history(queue, older_than_s, n) VALUES (?, ?, ?)"
-        return self.run(f"{sql} {self.ERASED}", queue, older_than_s, n)[0]
+        return self.run(f"{sql} RETURNING {self.DELETED}", queue, older_than_s, n)[0]
 
     def job_details(self, kind: str, queue: str | None) -> list[Row]:
         sql = f"SELECT {', '.join(DETAIL_COLUMNS[kind])} FROM alkstore_{kind}_job_details"

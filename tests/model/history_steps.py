@@ -20,7 +20,8 @@ class HistorySteps(ClaimSteps):
 
     def set_dead_notice(self, rng: Random) -> None:
         queue = self.queue_or_base(rng, self.choose_queue(rng))
-        self.set_notice_queue(queue, rng.choice((None, "a", "a", "a", "B", "B")))
+        tenants = ("a/tenant=__alkstore_notices", "B/tenant=x") if self.uses_tenants else ()
+        self.set_notice_queue(queue, rng.choice((None, "a", "a", "a", "B", "B", *tenants)))
 
     def get_history(self, rng: Random) -> None:
         queue = self.choose_queue(rng)

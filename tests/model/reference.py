@@ -727,8 +727,8 @@ class Model(Streams):
 
     # -- Erasure
 
-    def erase_tenant(self, tenant: str) -> None:
-        """Apply erase_tenant until it is done."""
+    def erase_tenant(self, tenant: str) -> int:
+        """Apply erase_tenant until it is done, and return the number of deleted records."""
 
         def owns(queue: str) -> bool:
             return tenant_of(queue) == tenant
@@ -741,17 +741,25 @@ class Model(Streams):
 
         rows = [*self.live.items(), *self.dead.items(), *((r.job_id, r) for r in self.history)]
         ids = {id for id, row in rows if is_erased(row)}
+        deleted = len(ids & {*self.live, *self.dead})
         for id in ids & self.live.keys():
+            self.live[id].is_parent = False  # Its batch leaves no record.
             self.remove_live(self.live[id], "cancelled")
         for id in ids & self.dead.keys():
             self.discard(self.dead[id].queue, id)
-        for records in (self.history, self.ended_batches):
-            delete_keys(records, lambda record: owns(record.queue) or record.job_id in ids)
+        for child in self.children.values():
+            if owns(child.queue):
+                child.queue = base_queue(child.queue)
+        deleted += delete_keys(self.history, lambda record: record.job_id in ids)
+        deleted += delete_keys(self.ended_batches, lambda batch: owns(batch.queue))
+        deleted += delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
+        counted = [*self.own_limits(), *self.paused, *(row[0] for row in self.queue_settings())]
         for settings in (self.limits, self.history_s, self.notice_queues):
             delete_keys(settings, owns)
-        delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
+        delete_keys(self.notice_queues, lambda queue: owns(self.notice_queues[queue] or ""))
         delete_keys(self.requests, lambda key: owns(key[1]))
         self.paused -= set(filter(owns, self.paused))
+        return deleted + sum(map(owns, counted))
 
     def purge_history(self, queue: str, older_than_s: int) -> int:
         """Apply purge_history until it is done, and return the number of deleted rows."""

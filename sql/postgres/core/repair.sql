@@ -23,6 +23,7 @@ BEGIN
       ('_child', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_consumer', '_pkey', 'ADD PRIMARY KEY (stream, name)'),
       ('_dead_job', '_pkey', 'ADD PRIMARY KEY (id)'),
+      ('_deletion_scan', '_pkey', 'ADD PRIMARY KEY (name, older_than_s)'),
       ('_ended_batch', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_event', '_pkey', 'ADD PRIMARY KEY (batch_id, position)'),
       ('_job', '_pkey', 'ADD PRIMARY KEY (id) WITH (deduplicate_items = off)'),

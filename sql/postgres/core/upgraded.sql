@@ -152,6 +152,7 @@ BEGIN
       ('{0,14,0}', 'EXECUTE ON FUNCTION', '_task_name', '{jobs,dead_jobs,job_history}'),
       ('{0,14,0}', 'SELECT ON', '_batch', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_batch_tally', '{_job}'),
+      ('{0,14,0}', 'SELECT ON', '_deletion_scan', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_ended_batch', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since

@@ -489,10 +489,21 @@ def test_erase_tenant_is_done_only_when_every_shard_is(pg_url: str) -> None:
         for name, count in zip(QUEUES, (1, 5), strict=True):
             store.queue(name).tenant("t").enqueue_batch(list(range(count)))
             store.queue(name).tenant("other").enqueue(0)
-    steps = [rows(pg_url, "SELECT * FROM alkstore.erase_tenant('t', 2)") for _ in range(3)]
-    assert steps == [[(3, False)], [(2, False)], [(1, True)]]
+    steps = [rows(pg_url, "SELECT * FROM alkstore.erase_tenant('t', 4)") for _ in range(2)]
+    assert steps == [[(4, False)], [(2, True)]]
     left = rows(pg_url, "SELECT queue, tenant FROM alkstore.live_job_details ORDER BY queue")
     assert left == [("a", "other"), ("b", "other")]
+
+
+def test_erase_tenant_scans_each_shard_once(pg_url: str) -> None:
+    """The shards need two and three calls, of which one covers both."""
+    with alkstore.open(pg_url) as store:
+        for name, count in zip(QUEUES, (3000, 5000), strict=True):
+            store.queue(name).enqueue_batch([0] * count)
+            store.queue(name).tenant("t").enqueue(0)
+    steps = [rows(pg_url, "SELECT * FROM alkstore.erase_tenant('t', 100)") for _ in range(4)]
+    assert steps == [[(0, False)], [(1, False)], [(0, False)], [(1, True)]]
+    assert rows(pg_url, "TABLE alkstore_front.erasure") == []
 
 
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:

@@ -324,11 +324,11 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
     tables |= {"_queue_setting", "_attempt", "_child", "_schedule_state"}
-    tables |= {"_batch", "_batch_tally", "_ended_batch"}
+    tables |= {"_batch", "_batch_tally", "_ended_batch", "_deletion_scan"}
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
-    views |= DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
+    views |= DETAIL_VIEWS | {"_task_name", "batches", "get_batch", "shared_limits"}
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
@@ -393,6 +393,9 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         before = {key: rights(roles.owner, role) for key, role in urls.items()}
         upgrade()
         changed = {key: rights(roles.owner, role) ^ before[key] for key, role in urls.items()}
+        if roles.owner.execute("SELECT to_regnamespace('alkstore_front')").fetchone() == (None,):
+            for kind in ("viewer", "operator"):  # A router's views do not call this function.
+                expected[kind].add("_task_name")
         assert changed == expected | GAINED_BY_HAND
 
         roles.owner.execute("SELECT alkstore.enqueue('q', '1'), alkstore.outbox_enqueue('o', '2')")
