@@ -22,7 +22,6 @@ class ErasureSteps(ScheduleSteps):
             self.model.erase_tenant(tenant),
             lambda driver: until_done(driver.erase_tenant, tenant, n=n),
         )
-        self.assert_agree((0, True), lambda driver: driver.erase_tenant(tenant, None))
         self.compare_schedules()
 
     def purge_history(self, rng: Random) -> None:

@@ -214,8 +214,8 @@ SQLITE = {
         "AND (NEW.outbox IS NOT NULL OR queue = NEW.queue));",
     ),
     "sweep of messages reaches into the queue of that name": (
-        "swept_with WHERE queues = json_array(coalesce('__alkstore_outbox_' || NEW.outbox,",
-        "swept_with WHERE queues = json_array(coalesce(NEW.outbox,",
+        "(queue, mark, n, now)\n  SELECT coalesce('__alkstore_outbox_' || NEW.outbox,",
+        "(queue, mark, n, now)\n  SELECT coalesce(NEW.outbox,",
     ),
     "queue calls accept reserved names": (
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_';",
@@ -510,8 +510,8 @@ TENANTS = {
         ("IS (l.concurrency, l.rate, l.per_s)", "IS (l.concurrency, l.rate, l.per_s) OR 1"),
     ),
     "a sweep leaves out the dead jobs of tenants": (
-        ("UNION ALL TABLE dead UNION", "UNION"),
-        ("UNION SELECT * FROM dead UNION", "UNION"),
+        ("(TABLE dead LIMIT size) UNION ALL ", ""),
+        ("prune_at IS NOT NULL AND queue > w.upcoming", "prune_at IS NOT NULL AND queue < ''"),
     ),
     "a sweep deletes an inherited rate that delays a job": (
         ("(l.rate IS NULL OR l.next_tick <=", "(true OR l.next_tick <="),
@@ -519,5 +519,33 @@ TENANTS = {
     ),
 }
 
-SHARED_LIMITS = {}
-ERASURE = {}
+# Bugs that only the steps in SHARED_LIMIT_WEIGHTS expose, in the same form.
+SHARED_LIMITS = {
+    "a claim is not charged to the shared limit": (
+        ("    IF shared_row IS NOT NULL THEN\n      PERFORM", "    IF false THEN\n      PERFORM"),
+        ("VALUES (NEW.now, iif(substr(", "VALUES (NEW.now, iif(1 OR substr("),
+    ),
+    "a shared limit is reported as the queue's own": (
+        ("WHEN 0 THEN 'capacity' ELSE 'shared_limit'", "WHEN 0 THEN 'capacity' ELSE 'limit'"),
+        ("NEW.capacity, 'shared_limit',", "NEW.capacity, 'limit',"),
+    ),
+}
+
+# Bugs that only the steps in ERASURE_WEIGHTS expose, in the same form.
+ERASURE = {
+    "erasure leaves the notices": (
+        ("WHEN NOT starts_with(r.payload::text,", "WHEN true OR starts_with(r.payload::text,"),
+        ("WHEN substr(json_extract(payload, '$.queue')", "WHEN 0 AND substr(payload"),
+    ),
+    "an erased child keeps the name of its tenant": (
+        ("SET queue = split_part(c.queue, '/tenant=', 1)", "SET queue = c.queue"),
+        (
+            "child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)",
+            "child SET queue = queue",
+        ),
+    ),
+    "a purge keeps the records of exactly that age": (
+        ("h.ended_at <= cutoff", "h.ended_at < cutoff"),
+        ("older_than_s = 0 OR ended_at <=", "older_than_s = 0 OR ended_at <"),
+    ),
+}

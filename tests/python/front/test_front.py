@@ -506,6 +506,20 @@ def test_erase_tenant_scans_each_shard_once(pg_url: str) -> None:
     assert rows(pg_url, "TABLE alkstore_front.erasure") == []
 
 
+def test_only_a_freed_shared_slot_wakes_the_base_queue(pg_url: str) -> None:
+    rows(pg_url, "SELECT alkstore.enqueue_batch('b/tenant=t', '[1, 2, 3]')")
+    rows(pg_url, "SELECT alkstore.claim('b/tenant=t', 'w', 3)")
+    with closing(Listener(pg_url, "b")) as listener:
+        for call, wakes in (
+            ("ack('b/tenant=t', 1, 1)", []),
+            ("set_shared_limit('b', 2)", ["b"]),
+            ("ack('b/tenant=t', 2, 1)", ["b"]),
+            ("settle_batch('b/tenant=t', '{3}', '{1}')", ["b"]),
+        ):
+            rows(pg_url, f"SELECT alkstore.{call}")
+            assert (call, listener.wakes()) == (call, wakes)
+
+
 def test_a_changed_limit_and_a_freed_slot_wake_workers(pg_url: str) -> None:
     clock = Clock(pg_url)
     rows(pg_url, "SELECT alkstore.enqueue_batch('b', '[1, 2]', expires_s => 5)")

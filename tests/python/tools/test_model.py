@@ -78,7 +78,8 @@ def run(drivers: list[Any], steps: int, weights: dict[str, int] = WEIGHTS, **opt
 
 
 def mutate(sql: str, old: str, new: str) -> str:
-    occurrences = 2 if old == COSTLY[0] else 1  # claim has a fast path and a slow path
+    # claim has a fast path and a slow path, and both erase_tenant and purge_history have a window.
+    occurrences = 2 if old in (COSTLY[0], SMALL_WINDOW[0]) else 1
     assert sql.count(old) == occurrences, "the mutation no longer matches the SQL"
     return sql.replace(old, new)
 
@@ -87,6 +88,7 @@ def mutate(sql: str, old: str, new: str) -> str:
 # server vacuums, so these mutations force the decision one way or the other.
 COSTLY = ("> 25 + 3 * ", "> -1 - 0 * ")
 NEVER_COSTLY = ("> 25 + 3 * ", "> 2000000000 + 0 * ")
+SMALL_WINDOW = ("width := 20 * greatest(n, 100)", "width := 2")
 
 
 def install(url: str, *changes: tuple[str, str]) -> None:
@@ -137,7 +139,6 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (CHILD_WEIGHTS, STEPS // 2),
         (TENANT_WEIGHTS, STEPS // 3),
         (SHARED_LIMIT_WEIGHTS, STEPS // 5),
-        (ERASURE_WEIGHTS, STEPS // 5),
     ],
     ids=[
         "without limits",
@@ -150,7 +151,6 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "parents and children",
         "tenants",
         "shared limits",
-        "erasure",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(
@@ -186,6 +186,17 @@ def test_both_engines_match_the_model_with_every_call_on_the_same_jobs(
         pairs += machine.pairs()
     print(f"{seed - first} runs; rarest:", sorted((pairs[pair], pair) for pair in mixed.PAIRS)[:5])
     assert mixed.PAIRS - pairs.keys() == set(), "no job had both of these features"
+
+
+def test_erasure_matches_the_model_when_each_call_reads_few_rows(
+    empty_pg_url: str, auto_close: Any
+) -> None:
+    """The model's jobs would otherwise fit into one window, and no call would save its position."""
+    install(empty_pg_url, NEVER_COSTLY, SMALL_WINDOW)
+    sql = installer("sqlite").replace("20 * max(NEW.n, 100)", "2")
+    assert sql != installer("sqlite")
+    drivers = [auto_close(postgres(empty_pg_url)), auto_close(sqlite(":memory:", sql))]
+    run(drivers, STEPS // 5, ERASURE_WEIGHTS)
 
 
 def test_the_mixed_profile_has_every_step() -> None:
