@@ -44,7 +44,8 @@ def main(arguments: Sequence[str] | None = None) -> int:
     options = _parser_of(_modules_for(arguments)).parse_args(arguments)
     try:
         try:
-            if getattr(options, "tenant", None) is not None and options.queue is None:
+            has_scope = getattr(options, "queue", None) is not None or "spans_queues" in options
+            if getattr(options, "tenant", None) is not None and not has_scope:
                 raise UsageError("--tenant needs QUEUE: pass the name of the tenant's queue too")
             for text in options.run(options):
                 with _writing_output():

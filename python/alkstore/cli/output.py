@@ -11,12 +11,14 @@ from time import monotonic
 from types import TracebackType
 from typing import TypeVar
 
+from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops.formatting import Column, json_line, table
 from ..ops.views import Row
 
 T = TypeVar("T")
 
 # A command that finishes within this time shows no progress.
+_REPORT_WAIT_S = 2.0  # how long `cancel --batch` makes no progress before it explains why
 _FIRST_S = 0.5
 _EVERY_S = 0.1
 
@@ -114,3 +116,29 @@ def use_utf8() -> None:
     """Write UTF-8 with LF line ends on every platform, for formats that other programs read."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(encoding="utf-8", errors="backslashreplace", newline="\n")
+
+
+def run_steps(steps: Iterator[int], label: str, waiting: str) -> int:
+    """Run steps that each commit, and return their total. Reports `waiting` if they stall."""
+    progress, progress_at, has_reported = Progress(label), monotonic(), False
+    try:
+        with progress:
+            for count in steps:
+                progress.add(count)
+                if count:
+                    progress_at = monotonic()
+                elif not has_reported and monotonic() - progress_at >= _REPORT_WAIT_S:
+                    has_reported = True
+                    progress.report(waiting)
+    except (Busy, Unavailable, KeyboardInterrupt):
+        if not progress.done:  # a batch may have been marked nevertheless
+            progress.report("stopped early; run the command again to continue")
+        raise
+    return progress.done
+
+
+def confirm(question: str, declined: str) -> None:
+    """Ask on standard error. Unless the answer is yes, raise an error with the text `declined`."""
+    print(f"{printable(question)} [y/N] ", end="", file=sys.stderr, flush=True)
+    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
+        raise AlkstoreError(f"{declined}; answer y, or pass --yes to skip the confirmation")

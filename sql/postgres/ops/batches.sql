@@ -41,7 +41,7 @@ final counts remain for `keep_s` after the parent is acked or cancelled; see `se
 - `ended_at`: when the parent was acked or cancelled, or NULL.
 
 Example:
-  SELECT job_id, state, succeeded, total FROM alkstore.batches WHERE queue = ''emails'';';
+  SELECT job_id, state, succeeded, total FROM alkstore.batches WHERE job_id = 1;';
 
 CREATE OR REPLACE FUNCTION alkstore.get_batch(queue text, job_id bigint) RETURNS SETOF alkstore.batches
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

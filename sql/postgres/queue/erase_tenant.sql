@@ -78,7 +78,7 @@ BEGIN
   DELETE FROM alkstore._dead_job d WHERE d.id = ANY (dead);
   WITH gone AS (DELETE FROM alkstore._job j WHERE j.id = ANY (live) RETURNING j.queue, j.slot)
   SELECT array_agg(DISTINCT g.queue) FILTER (WHERE g.slot) INTO freed FROM gone g;
-  PERFORM alkstore._wake(f.queue) FROM unnest(freed) f (queue);
+  PERFORM alkstore._wake_freed(f.queue) FROM unnest(freed) f (queue);
   PERFORM alkstore._end_tracked(live, 'cancelled');
   PERFORM alkstore._leave(live);
   RETURN (cardinality(live) + cardinality(dead))::bigint;

@@ -135,6 +135,7 @@ BEGIN
   DELETE FROM __alkstore_worker WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_activity WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_fired WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  DELETE FROM __alkstore_sweep_mark WHERE tenant = substr(NEW.suffix, 9);
   DELETE FROM __alkstore_deletion_scan WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
   INSERT INTO __alkstore_erase_setting(kind, name, n)
   SELECT kind, queue, NEW.n

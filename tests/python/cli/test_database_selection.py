@@ -39,6 +39,8 @@ QUEUE_COMMANDS = [
     ("reschedule", "q", "1", "--now"),
     ("history", "q", "--keep", "1d"),
     ("dead-notice", "q", "--to", "n"),
+    ("purge-history", "q", "--older-than", "0", "--yes"),
+    ("erase-tenant", "acme", "--yes"),
 ]
 SCHEDULE_COMMANDS = [
     ("schedule", "s", "@every 1h", "q", "1"),
@@ -61,6 +63,7 @@ GRANTS = {
     ),
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
     **dict.fromkeys(("reschedule", "history", "dead-notice"), "operator"),
+    **dict.fromkeys(("purge-history", "erase-tenant"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),

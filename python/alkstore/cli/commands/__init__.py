@@ -15,6 +15,7 @@ MODULES = {
     "get_job": ("get",),
     "change_jobs": ("enqueue", "cancel", "revive", "discard", "reschedule"),
     "queues": ("sweep", "pause", "resume", "limit", "history", "dead-notice"),
+    "erase": ("purge-history", "erase-tenant"),
     "schedules": (
         *("schedule", "unschedule", "schedules", "trigger-schedule"),
         *("pause-schedule", "resume-schedule", "run-schedules"),

@@ -5,7 +5,6 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Iterable, Iterator
-from time import monotonic
 
 from ...calls.arguments import (
     integer,
@@ -15,7 +14,6 @@ from ...calls.arguments import (
     unix_seconds,
     whole_seconds_or_none,
 )
-from ...errors import AlkstoreError, Busy, Unavailable
 from ...ops import bulk
 from ...ops.bulk import id_spool
 from ...ops.durations import duration
@@ -41,12 +39,11 @@ from ..arguments import (
 )
 from ..errors import NotFoundError, UsageError
 from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
-from ..output import Progress
+from ..output import Progress, confirm, run_steps
 from ..payloads import enqueue_lines, read_payload
 from ..typos import warn_if_unknown_queue
 
 _SELECTION_HELP = "Select the jobs by ID, with filters, or with --all."
-_REPORT_WAIT_S = 2.0  # how long `cancel --batch` makes no progress before it explains why
 _ONE_WAY = "select the jobs in exactly one way: by ID, with filters such as --error, or with --all"
 _PAST = {
     "revive": "revived",
@@ -266,7 +263,11 @@ def _cancel_batch(store: Store, options: argparse.Namespace) -> str:
             else f"job {job_id} and its {children}"
         )
         _ask(options, f"Permanently delete {jobs}, including any nested batches?")
-    cancelled = _show_cancel_progress(bulk.cancel_batch(store, job["queue"], job_id))
+    cancelled = run_steps(
+        bulk.cancel_batch(store, job["queue"], job_id),
+        "jobs cancelled",
+        "waiting for jobs that another transaction has locked",
+    )
     if not cancelled and not (batch and batch["state"] == "cancelling"):
         raise _no_live_job(options)
     if options.json:
@@ -275,25 +276,6 @@ def _cancel_batch(store: Store, options: argparse.Namespace) -> str:
     if is_dead:
         return f"{parent} stays dead; children cancelled: {cancelled}"
     return f"cancelled {parent}; children cancelled: {max(0, cancelled - 1)}"
-
-
-def _show_cancel_progress(steps: Iterator[int]) -> int:
-    """Run the steps of a batch's cancel, and return their total."""
-    progress, progress_at, has_reported = Progress("jobs cancelled"), monotonic(), False
-    try:
-        with progress:
-            for count in steps:
-                progress.add(count)
-                if count:
-                    progress_at = monotonic()
-                elif not has_reported and monotonic() - progress_at >= _REPORT_WAIT_S:
-                    has_reported = True
-                    progress.report("waiting for jobs that another transaction has locked")
-    except (Busy, Unavailable, KeyboardInterrupt):
-        if not progress.done:  # the batch may have been marked nevertheless
-            progress.report("stopped early; run the command again to continue")
-        raise
-    return progress.done
 
 
 def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
@@ -417,12 +399,7 @@ def _confirm(options: argparse.Namespace, count: int, with_tenants: bool) -> Non
 
 
 def _ask(options: argparse.Namespace, question: str) -> None:
-    print(f"{printable(question)} [y/N] ", end="", file=sys.stderr, flush=True)
-    if sys.stdin.readline().strip().lower() not in ("y", "yes"):
-        raise AlkstoreError(
-            f"no jobs were {_PAST[options.operation]}; "
-            "answer y, or pass --yes to skip the confirmation"
-        )
+    confirm(question, f"no jobs were {_PAST[options.operation]}")
 
 
 def _report(options: argparse.Namespace, count: int) -> Iterable[str]:
