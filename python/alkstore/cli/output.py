@@ -12,15 +12,15 @@ from types import TracebackType
 from typing import TypeVar
 
 from ..errors import AlkstoreError, Busy, Unavailable
-from ..ops.formatting import Column, json_line, table
+from ..ops.formatting import Column, json_line, printable, table
 from ..ops.views import Row
 
 T = TypeVar("T")
 
 # A command that finishes within this time shows no progress.
-_REPORT_WAIT_S = 2.0  # how long `cancel --batch` makes no progress before it explains why
 _FIRST_S = 0.5
 _EVERY_S = 0.1
+_REPORT_WAIT_S = 2.0  # how long `run_steps` makes no progress before it explains why
 
 
 def format_listing(

@@ -6,7 +6,6 @@ import pytest
 
 import alkstore
 from alkstore import web
-from alkstore.cli.commands import change_jobs
 from alkstore.cli.output import Progress
 from alkstore.ops import bulk, job_samples, job_search
 from alkstore.ops.connections import connect_views
@@ -181,7 +180,7 @@ def test_a_cancel_does_not_succeed_while_a_child_is_locked(
     command, store, target, views, monkeypatch, roles
 ):
     monkeypatch.setattr(actions, "_CANCEL_WAIT_S", 0)
-    monkeypatch.setattr(change_jobs, "_REPORT_WAIT_S", 0)
+    monkeypatch.setattr("alkstore.cli.output._REPORT_WAIT_S", 0)
     batch(store, 2)
     app = client(web.app(roles.create("operator"), write=True))
     child = store.queue("parts").claim_one("w")

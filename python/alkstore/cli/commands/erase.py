@@ -11,7 +11,7 @@ from ...calls.arguments import may_have_tenants, sized_name, whole_seconds
 from ...errors import InvalidName, InvalidOption
 from ...ops import erasure
 from ...ops.durations import duration
-from ...ops.formatting import format_duration, json_line
+from ...ops.formatting import Column, format_duration, json_line, table
 from ..arguments import (
     Subparsers,
     add_command,
@@ -23,7 +23,7 @@ from ..arguments import (
     open_views,
     queue_name,
 )
-from ..output import Column, confirm, run_steps, table
+from ..output import confirm, run_steps
 from ..typos import warn_if_unknown_queue
 
 _DECLINED = "nothing was deleted"
