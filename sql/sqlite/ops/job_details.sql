@@ -46,7 +46,7 @@ SELECT CAST(substr(high, 1, length(high) - iif(substr(high, -1) = '>', 8, 1)) AS
 CREATE VIEW IF NOT EXISTS alkstore_live_job_details AS
 WITH span AS MATERIALIZED (SELECT * FROM __alkstore_queue_spans)
 SELECT
-  j.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  s.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
   (SELECT task FROM (
      SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
      FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
@@ -74,7 +74,8 @@ FROM (
   SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_batch i INDEXED BY __alkstore_batch_queue
   WHERE i.queue >= s.low AND i.queue < s.high
     AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = i.id) IS NULL) s
-CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id = s.id AND +j.ready = s.ready;
+-- For an equality, SQLite might read the whole table to build a Bloom filter.
+CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready;
 
 -- alkstore_dead_job_details: Lists the dead-letter queue by base queue, tenant, task and kind of error. A filter on
 -- `queue` uses an index.

@@ -192,7 +192,8 @@ def test_commands_select_a_tenant_in_all_queues(command, store, monkeypatch):
     own = sorted(f"{base}/tenant={ODD}" for base in ("q", "q-2", "r"))
     others = ["q", "q/tenant=a", "q/tenant=z", "p/tenant=z", f"q/tenant={ODD}2"]
     for queue in [*map(store.queue, own + others), store.outbox(own[0])]:
-        queue.enqueue_batch([1, 2])
+        queue.enqueue(1)
+        queue.enqueue(2)
         queue.claim_one("w").fail("no")
     assert queues("jobs") == queues("dead") == own
     assert queues("jobs", "%s") == queues("dead", "%s") == []

@@ -359,3 +359,14 @@ def test_alkstore_install_recreates_the_indexes_of_job_tables(site):
         site.sql(f"DROP INDEX alkstore.{index}")
     alkstore.install(site.owner, schema=site.schema)
     assert site.sql("SELECT 1 FROM alkstore.doctor WHERE finding = 'missing objects'") == []
+
+
+def test_a_viewer_reads_the_details_of_a_tenants_jobs(site, operator):
+    operator.queue("details").set_history(60)
+    tenant = operator.queue("details").tenant("acme")
+    tenant.enqueue_batch([{"task": "send"}] * 3)
+    tenant.claim_one("w").ack()
+    tenant.claim_one("w").fail("no")
+    for kind in ("live", "dead", "finished"):
+        rows = site.sql(f"SELECT * FROM alkstore.{kind}_job_details WHERE queue = 'details'", "viewer")
+        assert [row[2:4] for row in rows] == [("acme", "send")]

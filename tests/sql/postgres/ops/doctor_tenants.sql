@@ -9,7 +9,7 @@ SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=a', '1') FROM generate_series(1, 99);
 SELECT alkstore.enqueue('q/tenant=b', '1') FROM generate_series(1, 33);
 SELECT pg_temp.advance(301);
-SELECT alkstore.check_in(worker_id => 'w', 'q', handlers => 1, busy => 0);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 0);
 SELECT pg_temp.expect($$ SELECT finding, subject, detail FROM alkstore.doctor WHERE subject = 'q' ORDER BY finding $$,
   'falls behind|q|5 minutes behind: 132 jobs are ready to run');
 SELECT alkstore.enqueue('q/tenant=a', '1');
@@ -23,12 +23,12 @@ SELECT pg_temp.verdict('[doctor] flooding tenant: one tenant has 100 jobs and th
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=__alkstore_notices', '1') FROM generate_series(1, 100);
 SELECT pg_temp.advance(301);
-SELECT alkstore.check_in(worker_id => 'w', 'q', handlers => 1, busy => 0);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 0);
 SELECT pg_temp.expect($$ SELECT finding, subject, detail FROM alkstore.doctor WHERE subject = 'q' ORDER BY finding $$,
   'falls behind|q|5 minutes behind: 100 jobs are ready to run');
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 400);
 SELECT pg_temp.advance(301);
-SELECT alkstore.check_in(worker_id => 'w', 'q', handlers => 1, busy => 0);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 1, busy => 0);
 SELECT pg_temp.expect($$ SELECT finding, subject, detail FROM alkstore.doctor WHERE subject = 'q' ORDER BY finding $$,
   'falls behind|q|10 minutes behind: 500 jobs are ready to run');
 SELECT pg_temp.verdict('[doctor] notices and jobs without a tenant are not a flooding tenant');
