@@ -67,7 +67,7 @@ def serving(store, *queues, **options):
 
 @pytest.mark.parametrize(("tenants", "other_tenants"), [(900, 0), (100, 3)])
 @pytest.mark.parametrize(
-    ("concurrency", "prefetch", "jobs"), [(1, 0, 100), (50, 0, 800), (1, 20, 500), (50, 100, 1700)]
+    ("concurrency", "prefetch", "jobs"), [(1, 0, 100), (50, 0, 800), (1, 20, 500), (50, 50, 1700)]
 )
 def test_busy_base_queues_get_equal_shares(
     store, tenants, other_tenants, concurrency, prefetch, jobs
