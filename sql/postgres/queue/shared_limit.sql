@@ -93,10 +93,12 @@ BEGIN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'shared_limit' END;
     RETURN;
   ELSIF limit_row IS NOT NULL THEN
-    SELECT * INTO own FROM alkstore._current_limits c WHERE c.queue = _admit_shared.queue;
-    IF alkstore._opens_at(own) > moment THEN
-      reason := 'limit';
-      RETURN;
+    SELECT * INTO own FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    IF own.queue = _admit_shared.queue AND alkstore._opens_at(own) > moment THEN
+      IF NOT own.inherited OR EXISTS (SELECT FROM alkstore._current_limits c WHERE c.queue = own.queue) THEN
+        reason := 'limit';
+        RETURN;
+      END IF;
     END IF;
   END IF;
   IF NOT alkstore._has_due_entry(queue, moment) THEN

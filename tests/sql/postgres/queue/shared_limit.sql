@@ -1,6 +1,6 @@
 -- The limits that a queue shares with its tenants
 BEGIN;
-SELECT plan(16);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -141,6 +141,16 @@ SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '0');
 SELECT pg_temp.expect($$ SELECT count(*) FILTER (WHERE limited) FROM alkstore.claim('q/tenant=b', 'w', 9) $$, '1');
 SELECT pg_temp.verdict('[shared-limit] a claim is charged to both limits or to neither');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_shared_limit('q', concurrency => 3);
+SELECT alkstore.set_limit('q/tenant=', concurrency => 1);
+SELECT alkstore.enqueue('q/tenant=a', '1') FROM generate_series(1, 4);
+SELECT pg_temp.expect($$ SELECT count(*) FILTER (WHERE limited) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '1');
+SELECT pg_temp.expect($$ SELECT count(job_id), min(stopped_by) FROM alkstore.claim_with_capacity('q/tenant=a', 'w', 9, 9) $$, '0|limit');
+SELECT alkstore.set_limit('q/tenant=', concurrency => 9);
+SELECT pg_temp.expect($$ SELECT count(job_id), min(stopped_by) FROM alkstore.claim_with_capacity('q/tenant=a', 'w', 9, 9) $$, '2|shared_limit');
+SELECT pg_temp.verdict('[shared-limit] a raised limit of the prefix applies to the next claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_shared_limit('q', concurrency => 4);
