@@ -15,6 +15,7 @@ from contextlib import contextmanager
 from itertools import accumulate
 from math import inf
 from multiprocessing.queues import SimpleQueue
+from statistics import mean
 from threading import Timer
 from typing import Any, NamedTuple
 
@@ -150,16 +151,19 @@ def unit_costs_s(database: Database, tenants: int, repeats: int) -> tuple[float,
     database.create("trial", template="empty")
     with alkstore.open(database.url("trial")) as store:
 
-        def enqueue(base: str, **job: Any) -> None:
+        def enqueue(base: str, count: int = tenants, **job: Any) -> None:
             with store.transaction() as tx:
-                for tenant in backlogs_of(tenants, 1):
+                for tenant in backlogs_of(count, 1):
                     store.queue(base).tenant(tenant).enqueue(0, tx=tx, **job)
 
-        jobs_s = 0.0
-        for _ in range(repeats):
-            enqueue("q")
+        def drain_s(count: int) -> float:
+            enqueue("q", count)
             database.vacuum("trial")
-            jobs_s += cpu_s_of(database, lambda: drain(store))
+            return cpu_s_of(database, lambda: drain(store))
+
+        # A short run is subtracted, or starting a worker would weigh more with fewer tenants.
+        drain_s(short := min(100, tenants // 2))
+        job_s = mean(drain_s(tenants) - drain_s(short) for _ in range(repeats)) / (tenants - short)
         bases = [f"swept {number}" for number in range(repeats)]
         for base in bases:
             enqueue(base, expires_s=1)
@@ -173,12 +177,12 @@ def unit_costs_s(database: Database, tenants: int, repeats: int) -> tuple[float,
             if any(store.queue(base).sweep_expired() != (tenants, 0) for base in bases):
                 raise SystemExit("A sweep did not find one expired job for each tenant.")
 
-        return jobs_s / tenants / repeats, cpu_s_of(database, sweep) / tenants / repeats
+        return job_s, cpu_s_of(database, sweep) / tenants / repeats
 
 
 def measure_growth(database: Database, tenants: int) -> Iterator[tuple[str, str]]:
     fewer = tenants // 10
-    baselines, costs = unit_costs_s(database, fewer, 5), unit_costs_s(database, tenants, 1)
+    baselines, costs = unit_costs_s(database, fewer, 3), unit_costs_s(database, tenants, 1)
     for unit, baseline_s, cost_s in zip(("job", "swept row"), baselines, costs, strict=True):
         title = f"CPU time per {unit} with {tenants:,} tenants"
         yield title, f"{report.short(cost_s * 1e6)} µs"

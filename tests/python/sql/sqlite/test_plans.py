@@ -259,7 +259,7 @@ def test_a_sweep_reads_only_the_jobs_that_it_moves(database: Database) -> None:
     database.connection.execute("UPDATE test_clock SET now = now + 11")
     twenty, _ = database.steps(SWEEP)
     assert database.connection.execute("SELECT * FROM alkstore_swept").fetchall() == [(20, 0)]
-    assert twenty <= nothing + 20 * 220
+    assert twenty <= nothing + 200 + 20 * 220  # an idle sweep skips the statements that delete
 
 
 def test_unswept_expired_jobs_slow_down_only_the_first_claims(
@@ -311,7 +311,16 @@ PLANS = {
         "USING INDEX __alkstore_job_2_expires (queue=? AND ready=? AND expires_at>?)",
         DUPLICATE,
     },
-    "sweep_expired": {BY_ID, DUPLICATE, EXPIRES.format("<?"), f"USING COVERING {PRUNE}", HELD},
+    "sweep_expired": {
+        BY_ID,
+        DUPLICATE,
+        EXPIRES.format("<?"),
+        f"USING COVERING {PRUNE}",
+        HELD,
+        "USING COVERING INDEX __alkstore_job_2_expires (queue>?)",  # the next tenant
+        "USING COVERING INDEX __alkstore_dead_job_prune (queue>?)",
+        "USING COVERING INDEX __alkstore_job_2_due (queue=?)",  # up to 101 delayed jobs
+    },
     "enqueue": {BY_ID, DUPLICATE},
     "ack": {BY_ID},
     "ack_batch": {BY_ID},
