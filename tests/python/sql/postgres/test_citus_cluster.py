@@ -17,6 +17,7 @@ from alkstore.tasks import App, Cron
 from tests.harness.releases import ROOT
 from tests.lint.citus import MOVED
 from tests.python.helpers.citus_cluster import open_cluster
+from tests.python.helpers.erasure import populate, search
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
 from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
@@ -93,6 +94,14 @@ def test_a_locked_row_delays_only_its_own_job(site, operator, gate, call):
             job_ids = quick.enqueue_batch(range(20))
             until(lambda: is_gone(quick, *job_ids) and is_gone(other, other_id))
     assert (sorted(gate.begun), len(done)) == ([locked_id, other_id], 20)
+
+
+def test_an_erased_tenant_is_in_no_table(cluster):
+    with cluster.installed() as site, site.open("operator") as store:
+        populate(store, "acme", "acme's secret")
+        assert store.queue("reports").purge_history(0) == 1
+        store.erase_tenant("acme")
+        assert search(site.owner, "acme", site.schema) == []
 
 
 def test_a_burst_worker_runs_all_limited_jobs_and_those_of_tenants(site, operator):
