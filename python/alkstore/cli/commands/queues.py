@@ -8,14 +8,13 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
-from ...calls.arguments import split_tenant, tenant_prefix, whole_seconds_or_none
+from ...calls.arguments import NOTICE_TENANT, split_tenant, tenant_prefix, whole_seconds_or_none
 from ...job import Limit
 from ...ops import bulk
 from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
 from ...ops.job_search import has_tenants
 from ...ops.views import LIMIT_COLUMNS, Row, Views, base_queue, describe_limit
-from ...runner.declarations import NOTICE_TENANT
 from ...store import Store
 from ..arguments import (
     Subparsers,
@@ -272,9 +271,7 @@ def _show(options: argparse.Namespace) -> str:
 
 
 def _shared_limits(views: Views) -> list[Row]:
-    columns = ("queue", *LIMIT_COLUMNS)
-    rows = views.rows(f"SELECT {', '.join(columns)} FROM alkstore.shared_limits", ())
-    return [dict(zip(columns, row, strict=True), shared=True) for row in rows]
+    return [{"queue": name, **row, "shared": True} for name, row in views.shared_limits().items()]
 
 
 def _tenant(options: argparse.Namespace) -> str | None:
@@ -330,9 +327,8 @@ def _shared_note(options: argparse.Namespace) -> str:
     if options.json or options.shared or _tenant(options) == NOTICE_TENANT:
         return ""
     with suppress(*expected_errors()), open_views(options) as views:
-        for row in _shared_limits(views):
-            if row["queue"] == base_queue(queue_name(options)):
-                return f"\nthe queue and its tenants share a limit of {describe_limit(row)}"
+        if row := views.shared_limits().get(base_queue(queue_name(options))):
+            return f"\nthe queue and its tenants share a limit of {describe_limit(row)}"
     return ""
 
 

@@ -28,7 +28,7 @@ _SQLITE_TABLES = (
     "_job_2 _dead_job _payload _key _paused_queue _schedule_2 _event _consumer _lock _activity "
     "_worker _claimed _swept _fired _queue_limit _receipt _claim_stop _schedule_detail _planned_run"
     " _attempt _child _inherited_limit _notice _schedule_state _batch _ended_batch _cancelled"
-    " _deletion_scan _deleted"
+    " _deletion_scan _deleted _sweep_mark"
 )
 
 
