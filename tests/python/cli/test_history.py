@@ -26,8 +26,8 @@ def test_history_is_set_shown_listed_and_turned_off(command, store):
         [row] = objects(command("history", *arguments, "--json")[1])
         assert row == {"queue": "q", "history_s": 2}
     assert command("dead-notice") == (0, "no queue sends notices of dead jobs\n", "")
-    for options in (("--off",), ()):
-        assert command("history", "q", *options) == (0, "queue q keeps no history\n", "")
+    assert command("history", "q", "--off") == (0, "queue q keeps no history (was 2s)\n", "")
+    assert command("history", "q") == (0, "queue q keeps no history\n", "")
 
 
 def test_dead_notices_are_set_shown_and_turned_off(command, store):
@@ -38,7 +38,9 @@ def test_dead_notices_are_set_shown_and_turned_off(command, store):
         assert command("dead-notice", "q", *options) == (0, says, "")
     assert objects(command("dead-notice", "--json")[1]) == [{"queue": "q", "notice_queue": "q"}]
     queue.claim_one("w").fail("no")
-    assert command("dead-notice", "q", "--off")[1] == "queue q sends no notices of dead jobs\n"
+    assert (
+        command("dead-notice", "q", "--off")[1] == "queue q sends no notices of dead jobs (was q)\n"
+    )
     queue.claim_one("w").fail("no")
     assert [job.payload["job_id"] for job in queue.claim_batch("w", 9)] == [1]
 

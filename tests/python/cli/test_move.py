@@ -150,6 +150,19 @@ def test_limits_are_kept_and_a_rate_keeps_its_pace(capsys, sqlite_path, pg_url):
         assert len(paced.claim_batch("w", 5)) == 1
 
 
+def test_a_shared_limit_is_kept(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
+        old, new = file.queue("q"), server.queue("q")
+        old.set_shared_limit(concurrency=3)
+        for queue in (old, old.tenant("a"), old.tenant("b")):
+            queue.enqueue_batch(range(3))
+            assert queue.claim_one("w").ack()
+        assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+        assert (new.get_shared_limit(), new.get_limit()) == ((3, None, None), None)
+        queues = (new, new.tenant("a"), new.tenant("b"))
+        assert [len(queue.claim_batch("w", 5)) for queue in queues] == [2, 1, 0]
+
+
 def test_tenants_keep_their_jobs_and_inherited_limits_stay_inherited(capsys, sqlite_path, pg_url):
     with alkstore.open(sqlite_path) as file, alkstore.open(pg_url) as server:
         old, new = file.queue("q"), server.queue("q")
@@ -263,7 +276,7 @@ def test_every_table_is_either_copied_or_deliberately_skipped(pg_url: str) -> No
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
             *installation._TABLES,
-            *("_batch_tally", "_lock", "_receipt", "_setting"),
+            *("_batch_tally", "_deletion_scan", "_lock", "_receipt", "_setting"),
         }
 
 

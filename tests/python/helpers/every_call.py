@@ -105,11 +105,15 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("set_limit", queue) is True
     prefix, tenant = f"{queue}/tenant=", f"{queue}/tenant=every tenant"
     assert call("set_limit", prefix, concurrency=1) is True
+    assert call("set_shared_limit", queue, concurrency=1) is True
     of_tenant = call("enqueue", tenant, payload)
     assert call("active_tenants", queue) == tenant
     assert call.claim(tenant) == (of_tenant, 1)
     assert call("ack", tenant, of_tenant, 1) is True
     assert call("set_limit", prefix) is True
+    assert call("set_shared_limit", queue) is True
+    assert call("erase_tenant", "no such tenant")[0][0] == 0
+    assert call("purge_history", queue, 86400)[0][0] == 0
     call("sweep_expired", queue)
     assert call("set_history", queue, 60) is True
     assert call("set_dead_notice", queue, queue) is True

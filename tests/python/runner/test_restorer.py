@@ -125,7 +125,7 @@ def test_a_shared_limit_is_restored_unless_an_operator_has_set_it(store, version
 
 def test_workers_do_not_restore_the_schedules_of_an_erased_tenant(store, version, clock):
     app = version(1)
-    task = app.task(lambda: None, name="report")
+    task = app.task(lambda: None, name="report", queue="reports")
     for key, when in enumerate(["@every 1h", Daily("03:00", "UTC")]):
         task.using(tenant="acme").schedule(key, when)
     task.using(tenant="globex").schedule("kept", "@every 1h")

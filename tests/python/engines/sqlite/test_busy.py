@@ -56,7 +56,6 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.get_shared_limit": lambda s, tx: s.queue.get_shared_limit(tx=tx) is None,
     "Queue.set_shared_limit": lambda s, tx: s.store.queue("all").set_shared_limit(rate=1, tx=tx),
     "Queue.purge_history": lambda s, tx: s.queue.purge_history(3600, tx=tx) == 0,
-    "Store.erase_tenant": lambda s, tx: s.store.erase_tenant("acme", tx=tx) == 0,
     "Queue.set_history": lambda s, tx: s.queue.set_history(60, tx=tx),
     "Queue.is_notice": lambda s, tx: s.queue.is_notice(s.pending, tx=tx) is False,
     "Queue.get_history": lambda s, tx: s.queue.get_history(s.pending, tx=tx) == [],
