@@ -19,6 +19,7 @@ from tests.torture.app_tasks import (
     DRAINING,
     ERASED,
     KEYED_SCHEDULES,
+    QUEUES,
     TICK,
     Plan,
     Planner,
@@ -219,8 +220,9 @@ class Client(Actor):
                     return None
             else:
                 app.erase_tenant(ERASED)
+            queues = tuple(f"{queue}/tenant={ERASED}" for queue in QUEUES)
             selects = (
-                f"SELECT job_id FROM {self.prefix}{view} WHERE queue LIKE '%/tenant={ERASED}'"
+                f"SELECT job_id FROM {self.prefix}{view} WHERE queue IN {queues}"
                 for view in ("jobs", "job_history", "batches", "child_jobs")
             )
             return [id for (id,) in self.query(" UNION ".join(selects))]

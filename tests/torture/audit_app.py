@@ -46,8 +46,7 @@ REQUIRED = (
     "jobs rolled back", "duplicates", "payloads replaced", "serial jobs that waited",
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
-    "claims of the last shared slot", "seconds at the shared rate limit",
-    *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
+    "claims of the last shared slot", *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(

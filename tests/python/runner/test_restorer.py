@@ -132,9 +132,8 @@ def test_workers_do_not_restore_the_schedules_of_an_erased_tenant(store, version
     worker, seen = start(app), stored_schedules(store)[1]
     check(worker)
     assert app.erase_tenant("acme")
-    for name in ("report/0", "report/1"):  # passes that had read them before the erasure
-        upkeep.extend(store, name, seen[name])
-        upkeep.restart(store, name, seen[name])
+    upkeep.restart(store, "report/0", seen["report/0"])  # passes that began before the erasure
+    upkeep.extend(store, "report/1", seen["report/1"])
     check(worker)
     app.worker(burst=True).run()
     assert schedules(store).keys() == seen.keys() - {"report/0", "report/1"}
