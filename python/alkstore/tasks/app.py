@@ -394,6 +394,7 @@ class App:
             self.name,
             queue_options,
             retry_on=exception_classes(options.get("retry_on")),
+            app_queues=self._queues,
         )
         queue = "default" if options.get("queue") is None else options["queue"]
         others = {key: value for key, value in declared.items() if key not in QUEUE_ARGUMENTS}

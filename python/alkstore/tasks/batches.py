@@ -38,6 +38,7 @@ class _Task(Protocol):
     name: str
     queue: str
     tenant: str | None
+    _definition: Any
     _options: Mapping[str, Any]
 
     @property
@@ -182,9 +183,9 @@ class Tree:
         for positions, (payloads, _) in zip(self._positions.values(), contexts, strict=True):
             for position, payload in zip(positions, payloads, strict=True):
                 self._payloads[position] = payload
-        calls, after, enqueue = store._calls, self._after, self._enqueue_call(store)
+        calls, after, enqueue = store._calls, self._after, partial(self._enqueue_call, store)
         queues = [task.queue for task in self._tasks[: self._roots]]
-        script = partial(after.script, calls, enqueue, queues) if after else enqueue.as_script
+        script = partial(after.script, calls, enqueue, queues) if after else enqueue(None).as_script
         if self._tx is not None or (after is None and not calls.SINGLE_WRITER):
             return calls.atomically(script, is_one_statement=after is None).within(self._tx)
         sync_store: Any = store._sync_store
@@ -197,12 +198,16 @@ class Tree:
 
         return in_own_transaction
 
-    def _enqueue_call(self, store: StoreCalls[Any]) -> Call[list[int]]:
+    def _enqueue_call(self, store: StoreCalls[Any], outer_queue: str | None) -> Call[list[int]]:
+        """`outer_queue` is that of the existing parent that the outermost calls will be given."""
         arguments = {task: task._job_arguments(store) for task in dict.fromkeys(self._tasks)}
-        jobs = [
-            arguments[task] | {"payload": payload_text(payload)}
-            for task, payload in zip(self._tasks, self._payloads, strict=True)
-        ]
+        jobs = []
+        for task, payload, parent in zip(self._tasks, self._payloads, self._parents, strict=True):
+            queue = outer_queue if parent is None else self._tasks[parent].queue
+            # Workers before 0.14.0 look for a parent only in these queues and the one named here.
+            is_found = queue in (None, task.queue) or queue in task._definition.app_queues
+            text = payload_text(payload if is_found else payload | {"parent_queue": queue})
+            jobs.append(arguments[task] | {"payload": text})
         return store._calls.enqueue_tree(jobs, self._parents)
 
 

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
@@ -40,10 +40,11 @@ class Continuation:
         return self.job.tenant if self.inherit_tenant else None
 
     def script(
-        self, calls: Calls, enqueue: Call[list[int]], queues: list[str]
+        self, calls: Calls, describe: Callable[[str | None], Call[list[int]]], queues: list[str]
     ) -> Script[list[int]]:
         """Ack and enqueue. `queues` are those of the first jobs, which become the children."""
         parent = yield calls.get_parent(self.job.queue, self.job.id)
+        enqueue = describe(parent and parent[0])  # validates the options before the ack
         # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
         # live child until the commit, which also adds the new ones.
         is_acked = yield self.job._settle_call("ack")

@@ -3,7 +3,15 @@
 from __future__ import annotations
 
 import json
-from collections.abc import AsyncIterator, Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import (
+    AsyncIterator,
+    Callable,
+    Container,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -82,6 +90,7 @@ class Definition:
     app_name: str
     queue_options: Mapping[str, Any]
     retry_on: tuple[type[BaseException], ...] | None = None
+    app_queues: Container[str] = ()
 
     def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
         """Like `find_queue`, but only the base queue is cached, because tenants are unbounded."""
