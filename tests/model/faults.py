@@ -464,7 +464,7 @@ CHILDREN = {
     ),
     "a job can be its own child": (
         ("ids[1] <= job_id", "ids[1] < job_id"),
-        ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
+        ("AS INTEGER) >= NEW.child_id", "AS INTEGER) > NEW.child_id"),
     ),
     "a revived child still counts as dead": (
         (

@@ -133,20 +133,25 @@ class Model(Streams):
         parent = self.get_job(queue, id)
         if parent and parent.cancelling:
             raise InvalidOption
-        if parent is None or not parent.accepts_children:
+        in_repair = id in self.dead and any(
+            child.parent_id == id and child.outcome is None for child in self.children.values()
+        )
+        if parent is None or not (parent.accepts_children or in_repair):
             return False
         jobs = [job for job in self.queued(child_queue) if job.id in ids]
         if len(jobs) < len(set(ids)) or not all(self.can_adopt(parent, job) for job in jobs):
             raise InvalidOption
         self.children |= {job.id: Child(id, child_queue) for job in jobs}
-        parent.is_parent = parent.blocked = parent.immediate = True
+        if not in_repair:
+            parent.is_parent = parent.blocked = True
+            parent.immediate = parent.run_at <= self.now
         return True
 
     def can_adopt(self, parent: Job, job: Job) -> bool:
         return (
             parent.serial_key is None
             and parent.expires_at is None
-            and parent.run_at <= self.now
+            and (parent.is_parent or parent.run_at <= self.now)
             and parent.id < job.id
             and (job.id not in self.children or self.children[job.id].parent_id == parent.id)
         )

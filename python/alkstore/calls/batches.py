@@ -86,7 +86,7 @@ def cancel_whole_batch(calls: Calls, queue: str, job_id: int, tx: object) -> Ope
         if cancelled:
             progress_at = time.monotonic()
         elif time.monotonic() - progress_at > LOCKED_TIMEOUT_S:
-            raise Busy(f"another transaction has locked jobs of batch {job_id}: cancel it again")
+            raise Busy(f"batch {job_id} has locked jobs or many nested batches: cancel it again")
         return cancelled
 
     def in_tx() -> Script[int]:

@@ -16,6 +16,7 @@ from ..job import JobHandle, Limit
 log = logging.getLogger("alkstore.tasks")
 
 _CANCELLED = "the batch has been cancelled"  # the contract's message for add_children
+_ENQUEUE_LEASE_S = 86400  # outlasts any enqueue, and ends with the ack or a rollback
 
 
 @dataclass(frozen=True)
@@ -47,14 +48,19 @@ class Continuation:
         enqueue = describe(parent and parent[0])  # validates the options before the ack
         # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
         # live child until the commit, which also adds the new ones.
-        is_acked = yield self.job._settle_call("ack")
+        # A dead parent accepts children only while it has a live one, so then the ack comes last.
+        ack = self.job._settle_call("ack")
+        acks_last = queues and parent and parent[2] == "dead"
+        acks_last = acks_last and (yield self.job._call("heartbeat", extend_s=_ENQUEUE_LEASE_S))
+        is_valid = acks_last or (yield ack)
         # The handle alone cannot decide this, because its earlier call may have been rolled back.
-        if not is_acked and queues and self.job._settled_by:
+        if not is_valid and queues and self.job._settled_by:
             raise RuntimeError(
-                f"job {self.job.id} cannot continue after its {self.job._settled_by}, so nothing "
-                "was enqueued: pass all calls to a single continue_with(), which also acks the job"
+                f"job {self.job.id} cannot continue after its {self.job._settled_by}, so this "
+                "call enqueued nothing: pass all calls to a single continue_with(), which also "
+                "acks the job. An earlier call that raised Unavailable may have enqueued its jobs"
             )
-        if not is_acked or not queues:
+        if not is_valid or not queues:
             return []
         if parent is None:
             return (yield from enqueue.as_script())
@@ -62,7 +68,10 @@ class Continuation:
         if state == "cancelling":
             return []
         join = _join(calls, enqueue, queues, parent_queue, parent_id)
-        return (yield from join if calls.SINGLE_WRITER else _unless_cancelled(join))
+        job_ids = yield from join if calls.SINGLE_WRITER else _unless_cancelled(join)
+        if acks_last:
+            yield ack
+        return job_ids
 
     def warn_if_escaping(self, queue: str) -> None:
         """Log, once for each queue, that a new job in it is outside the limit of this tenant."""
@@ -91,7 +100,7 @@ def _join(
     for queue, job_id in zip(queues, job_ids, strict=False):
         by_queue[queue].append(job_id)
     for queue, child_ids in by_queue.items():
-        # This is false if the parent has started, died or been deleted. The new jobs still run.
+        # This is false if the parent has started or been deleted. The new jobs still run.
         yield calls.add_children(parent_queue, parent_id, queue, child_ids)
     return job_ids
 

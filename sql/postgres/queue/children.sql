@@ -82,8 +82,16 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
       USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
   ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
-    RETURN false;
-  ELSIF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR parent.run_at > alkstore._now() THEN
+    -- A revived child can continue while its parent is still dead.
+    PERFORM FROM alkstore._batch b
+    WHERE b.job_id = add_children.job_id AND batch.queue = add_children.queue
+      AND (b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = add_children.job_id)) IS NOT TRUE
+    FOR KEY SHARE;
+    IF NOT FOUND OR NOT alkstore._has_live_child(job_id) THEN
+      RETURN false;
+    END IF;
+  END IF;
+  IF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR (batch.queue IS NULL AND parent.run_at > alkstore._now()) THEN
     RAISE EXCEPTION 'invalid_option: a parent cannot have a serial_key, an expiry or a delay'
       USING ERRCODE = 'AK003', HINT = 'Give these options to a child, or to a job that the parent enqueues.';
   ELSIF ids[1] <= job_id THEN
@@ -146,9 +154,9 @@ parent first, and create the batch in one transaction. A running child can add m
 - `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
   have no other parent.
 
-Returns true if the children were added, and false if the parent is missing or dead, or has been claimed. In that case
-nothing changes. A revived parent accepts children until its next claim. A parent cannot have a `serial_key`, an expiry
-or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
+Returns true if the children were added, and false if the parent is missing, has been claimed, or is dead and has no
+live child. In that case nothing changes. A revived parent accepts children until its next claim. A new parent cannot
+have a `serial_key`, an expiry or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 

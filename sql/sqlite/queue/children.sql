@@ -6,9 +6,9 @@
 -- - `child_queue`, `child_id`: a child; insert one row for each. It must be pending or processing, have a higher ID than
 --   the parent, and have no other parent. A row that omits both adds no child, and only checks the parent.
 --
--- With `RETURNING`, the statement returns a row for each child, and no row if the parent is missing or dead, or has been
--- claimed since it was enqueued or last revived. In that case nothing changes. A parent cannot have a `serial_key`, an
--- expiry or a future `run_at`. Adding to a batch that `alkstore_cancel_batch` has marked is an error.
+-- With `RETURNING`, the statement returns a row for each child. It returns no row and changes nothing if the parent is
+-- missing, has been claimed since it was enqueued or last revived, or is dead and has no live child. A new parent cannot
+-- have a `serial_key`, an expiry or a future `run_at`. Adding to a batch that `alkstore_cancel_batch` has marked is an error.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -42,19 +42,25 @@ BEGIN
   FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)));
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)))
+    -- A revived child can continue while its parent is still dead.
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_batch b
+      WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+        AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL));
   SELECT CASE
-    WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
+    WHEN p.expires_at IS NOT NULL
+      OR (p.run_at > (SELECT now FROM __alkstore_clock) AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = p.id))
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
       RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
     WHEN NEW.child_id IS NULL THEN NULL
-    WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
+    WHEN CAST(NEW.job_id AS INTEGER) >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
     WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
       RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
-    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> p.id THEN
+    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> NEW.job_id THEN
       RAISE(ABORT, 'AK003 invalid_option: a child already has another parent')
   END
-  FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
+  FROM (SELECT 1) LEFT JOIN __alkstore_job_2 p ON p.id = NEW.job_id;
 
   INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
 END;
@@ -67,7 +73,8 @@ WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id 
 BEGIN
   INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.id, NEW.parent_id, NEW.queue);
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.parent_id AND ready <> 2;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = iif(run_at > (SELECT now FROM __alkstore_clock), due_at, 0)
+  WHERE id = NEW.parent_id AND ready <> 2;
   UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
   UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
   SELECT RAISE(IGNORE) WHERE changes() = 1;

@@ -187,6 +187,18 @@ def test_a_job_can_continue_after_its_ack_was_rolled_back(shop, installed_target
     assert (drain(shop.app), shop.log) == (2, [1])
 
 
+def test_a_revived_child_continues_while_its_parent_is_dead(shop):
+    split = shop.app.task(lambda: shop.app.continue_with([shop.part.prepare(1)]), name="split")
+    job_id = shop.finish.after([split.prepare()]).enqueue()
+    children, reports = map(shop.app.store.queue, ("default", "reports"))
+    for queue in (children, reports):
+        queue.claim_one("w").fail("bad deploy")
+    children.revive([job_id + 1])
+    assert drain(shop.app, queues=["default"]) == 1
+    reports.revive([job_id])
+    assert counts(shop.finish.get_progress(job_id)) == (1, 0, 0, 2, 1, "waiting")
+
+
 OLD_WORKER = """
 import sys
 from alkstore.tasks import App

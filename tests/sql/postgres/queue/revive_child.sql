@@ -1,6 +1,6 @@
 -- Reviving the children and the parent of a batch. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(16);
+SELECT plan(18);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -273,6 +273,49 @@ SELECT alkstore.revive('p', 1);
 SELECT alkstore.enqueue('c', '2');
 SELECT pg_temp.expect_effect($$ alkstore.add_children('p', 1, 'c', '{2}') $$, 'false, untouched');
 SELECT pg_temp.verdict('[add-children] a revived job that was claimed and never had a child gets no children');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.enqueue('c', '2');
+SELECT pg_temp.expect($$ SELECT alkstore.add_children('p', 1, 'c', '{2}')::int $$, '1');
+SELECT alkstore.claim('c', 'w');
+SELECT alkstore.fail('c', 2, 1);
+SELECT alkstore.claim('p', 'w');
+SELECT alkstore.fail('p', 1, 1);
+SELECT alkstore.enqueue('c', '3');
+SELECT pg_temp.expect($$ SELECT alkstore.add_children('p', 1, 'c', '{3}')::int $$, '0');
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.claim('c', 'w');
+SELECT pg_temp.expect($$ SELECT alkstore.add_children('p', 1, 'c', '{3}')::int $$, '1');
+SELECT alkstore.ack('c', 2, 2);
+SELECT alkstore.revive('p', 1);
+SELECT alkstore.claim('p', 'w');
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'waiting');
+SELECT alkstore.claim('c', 'w');
+SELECT alkstore.ack('c', 3, 1);
+SELECT pg_temp.expect($$ SELECT total, succeeded FROM alkstore.batches $$, '2|2');
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'ready');
+SELECT pg_temp.verdict('[revive-child] a dead parent accepts children only while it has a live one');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.enqueue('c', '2');
+SELECT pg_temp.expect($$ SELECT alkstore.add_children('p', 1, 'c', '{2}')::int $$, '1');
+SELECT alkstore.claim('c', 'w');
+SELECT alkstore.fail('c', 2, 1);
+SELECT alkstore.reschedule('p', 1, delay_s => 9);
+SELECT alkstore.enqueue('c', '3');
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.claim('c', 'w');
+SELECT pg_temp.expect($$ SELECT alkstore.add_children('p', 1, 'c', '{3}')::int $$, '1');
+SELECT alkstore.ack('c', 2, 2);
+SELECT alkstore.claim('p', 'w');
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'waiting');
+SELECT alkstore.claim('c', 'w');
+SELECT alkstore.ack('c', 3, 1);
+SELECT pg_temp.expect($$ SELECT total, succeeded FROM alkstore.batches $$, '2|2');
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'delayed');
+SELECT pg_temp.verdict('[revive-child] a rescheduled parent accepts children and keeps its delay');
 
 SELECT * FROM finish();
 ROLLBACK;

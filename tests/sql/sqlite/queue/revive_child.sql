@@ -388,3 +388,55 @@ INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2) RETURNING queue;
 --> (no rows)
+
+-- [revive-child] a dead parent accepts children only while it has a live one
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2) RETURNING queue;
+--> p
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '3');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3) RETURNING queue;
+--> (no rows)
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3) RETURNING queue;
+--> p
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> waiting
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 3, 1);
+SELECT total, succeeded FROM alkstore_batches;
+--> 2|2
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> ready
+
+-- [revive-child] a rescheduled parent accepts children and keeps its delay
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2) RETURNING queue;
+--> p
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('p', 1, 9);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '3');
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3) RETURNING queue;
+--> p
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> waiting
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('c', 'w');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 3, 1);
+SELECT total, succeeded FROM alkstore_batches;
+--> 2|2
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> delayed
