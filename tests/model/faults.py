@@ -456,7 +456,11 @@ CHILDREN = {
     ),
     "a cancelled child counts as acked": (
         ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
-        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');", ""),
+        (
+            "'cancelled');\n"
+            "  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');",
+            "'cancelled');",
+        ),
     ),
     "the rows of children outlive their parent": (
         ("PERFORM alkstore._forget_children(parents);", ""),

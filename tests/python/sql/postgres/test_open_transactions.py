@@ -188,7 +188,7 @@ def test_claims_on_a_limited_queue_do_not_wait_for_other_calls(session: Session)
     session.run("SET lock_timeout = '5s'; SELECT alkstore.set_limit('q', 1000, 1000000)")
     with Session(session.url) as holder:
         for call in CALLS:
-            if call.startswith(("claim", "set_limit")):
+            if call.startswith(("claim", "set_limit", "set_shared_limit")):
                 continue
             session.run(BEFORE)
             session.advance(2)

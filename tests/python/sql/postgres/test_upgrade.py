@@ -293,6 +293,7 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
     assert (
         rights(old, single)
         == {"USAGE", "claim*", "_now*", "jobs", "job_history", "child_jobs", "batches", "get_batch"}
+        | {"_task_name", *DETAIL_VIEWS}
         | ORDER_VIEWS
         | LIMIT_VIEWS
         | CLAIM_CALLS
