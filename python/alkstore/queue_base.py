@@ -348,7 +348,8 @@ class QueueBase(Generic[Tx]):
         """
         age_s = whole_seconds("older_than_s", older_than_s)
         step = partial(self._calls.erase, "purge_history", queue=self._queue, older_than_s=age_s)
-        return batches.all_steps(self._calls, step, tx, "the history: purge it again", scans=True)
+        busy = "the history has locked rows or is very large: purge it again"
+        return batches.all_steps(self._calls, step, tx, busy, scans=True)
 
     @call_method
     def set_dead_notice(self, notice_queue: str | None, *, tx: Tx | None = None) -> Call[bool]:

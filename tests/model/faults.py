@@ -456,7 +456,11 @@ CHILDREN = {
     ),
     "a cancelled child counts as acked": (
         ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
-        ("INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');", ""),
+        (
+            "'cancelled');\n"
+            "  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');",
+            "'cancelled');",
+        ),
     ),
     "the rows of children outlive their parent": (
         ("PERFORM alkstore._forget_children(parents);", ""),
@@ -464,7 +468,7 @@ CHILDREN = {
     ),
     "a job can be its own child": (
         ("ids[1] <= job_id", "ids[1] < job_id"),
-        ("p.id >= NEW.child_id", "p.id > NEW.child_id"),
+        ("AS INTEGER) >= NEW.child_id", "AS INTEGER) > NEW.child_id"),
     ),
     "a revived child still counts as dead": (
         (

@@ -77,10 +77,8 @@ def in_steps(calls: Calls, execute: Execute, step: Step) -> Iterator[int]:
         time.sleep(0 if deleted else _LOCKED_PAUSE_S)
 
 
-def all_steps(
-    calls: Calls, step: Step, tx: object, locked: str, scans: bool = False
-) -> Operation[int]:
-    """Describe all steps. Without progress they raise Busy, whose message ends in `locked`."""
+def all_steps(calls: Calls, step: Step, tx: object, busy: str, scans: bool) -> Operation[int]:
+    """Describe all steps. Without progress they raise Busy, with the message `busy`."""
     timeout_s = SCAN_TIMEOUT_S if scans and tx is None else LOCKED_TIMEOUT_S
     progress_at = time.monotonic()
 
@@ -89,7 +87,7 @@ def all_steps(
         if deleted:
             progress_at = time.monotonic()
         elif time.monotonic() - progress_at > timeout_s and not calls.SINGLE_WRITER:
-            raise Busy(f"another transaction seems to have locked {locked}")
+            raise Busy(busy)
         return deleted
 
     def in_tx() -> Script[int]:
