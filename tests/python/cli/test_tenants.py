@@ -7,6 +7,7 @@ import io
 import pytest
 
 from alkstore.cli.main import parser
+from alkstore.ops.connections import connect_views
 from tests.python.cli.test_doctor_remedies import shell_command, typed
 from tests.python.cli.test_metrics import samples
 from tests.python.helpers.check_ins import check_in
@@ -194,9 +195,9 @@ def test_commands_select_a_tenant_in_all_queues(command, store, monkeypatch):
 
     own = sorted(f"{base}/tenant={ODD}" for base in ("q", "q-2", "r"))
     others = ["q", "q/tenant=a", "q/tenant=z", "p/tenant=z", f"q/tenant={ODD}2"]
-    for queue in [*map(store.queue, own + others), store.outbox(own[0])]:
-        queue.enqueue(1)
-        queue.enqueue(2)
+    store.outbox(own[0]).enqueue(1)
+    for queue in map(store.queue, own + others):
+        queue.enqueue_batch([1, 2])
         queue.claim_one("w").fail("no")
     assert queues("jobs") == queues("dead") == own
     assert queues("jobs", "%s") == queues("dead", "%s") == []
@@ -249,3 +250,16 @@ def test_a_shared_limit_is_shown_as_holding_the_jobs(command, store, clock):
     assert [len(execute(store, row["remedy"])) for row in found.values()] == [1, 1]
     execute(store, found["held by limit"]["remedy"].partition("for example: ")[2])
     assert queue.get_shared_limit() == (2, 240, 60)
+
+
+def test_the_job_details_views_show_the_tenant_and_task(target, store):
+    """This also runs through a router."""
+    store.queue("q").set_history(60)
+    tenant = store.queue("q").tenant(ODD)
+    tenant.enqueue_batch([{"args": "x" * 3000, "task": "send"}] * 3)
+    tenant.claim_one("w").ack()
+    tenant.claim_one("w").fail("no")
+    with connect_views(target, "alkstore") as views:
+        for kind in ("live", "dead", "finished"):
+            sql = f"SELECT tenant, task FROM alkstore.{kind}_job_details WHERE queue = 'q'"
+            assert [*views.rows(sql, ())] == [(ODD, "send")]

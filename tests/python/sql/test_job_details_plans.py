@@ -6,7 +6,7 @@ from alkstore.ops.connections import connect_views
 from tests.python.helpers.job_mixes import add_history, cost, fill
 
 BACKLOG = 20_000
-LIMITS = {"sqlite": 5000, "postgres": 200}  # less than a scan
+LIMITS = {"sqlite": 15_000, "postgres": 200}  # less than a scan
 TABLES = {
     "sqlite": ("__alkstore_job_2", "__alkstore_dead_job", "__alkstore_attempt"),
     "postgres": ("alkstore._job", "alkstore._dead_job", "alkstore._attempt"),

@@ -208,7 +208,7 @@ def test_hidden_payloads_cannot_be_seen_or_searched(app, store, target):
     store.queue("q").enqueue({"task": "secret", "args": ["secret"]})
     bound = get(app, "confirm?action=cancel").fields["bound"]
     hidden = client(web.app(target, write=True, payloads=False))
-    assert get(hidden, "jobs").fields.keys() == {"queue", "key", "id", "error", "job"}
+    assert get(hidden, "jobs").fields.keys() == {"queue", "tenant", "key", "id", "error", "job"}
     for answer in (
         hidden.get("/jobs"),
         hidden.get("/job?queue=q&id=1"),
