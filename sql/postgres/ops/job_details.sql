@@ -12,7 +12,7 @@
 -- Returns the string under the payload's key "task", or NULL. The JSON operators fail if any string in the payload has an escape
 -- that text cannot hold, such as NUL. Unicode escapes are therefore disabled while the key is looked up. chr(92) is a backslash.
 CREATE OR REPLACE FUNCTION alkstore._task_name(payload json) RETURNS text
-LANGUAGE plpgsql IMMUTABLE STRICT
+LANGUAGE plpgsql IMMUTABLE SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
   enabled text := chr(92) || 'u';
