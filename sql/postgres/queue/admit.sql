@@ -155,7 +155,9 @@ BEGIN
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
     -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
     SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
-    IF alkstore._is_outdated(l, of_prefix) THEN
+    IF NOT alkstore._has_backlog(queue, moment) THEN  -- erase_tenant may have held the lock, and the row must not come back
+      wanted := 0::bigint;
+    ELSIF alkstore._is_outdated(l, of_prefix) THEN
       PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
       limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
       SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;

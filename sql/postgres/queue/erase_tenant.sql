@@ -177,7 +177,10 @@ BEGIN
   DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
   PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);
-  -- More advisory locks could fill the server's lock table.
+  -- A claim that still sees the jobs could be inheriting a limit (admit.sql). More advisory locks could fill the server's lock table.
+  done := true = ALL (ARRAY(
+    SELECT pg_try_advisory_xact_lock(alkstore._limit_key(alkstore._base_queue(p.queue) || suffix))
+    FROM (SELECT l.queue FROM alkstore._queue_limit l WHERE alkstore._is_of_tenant(l.queue, '/tenant=') LIMIT 500) p));
   FOR name IN SELECT l.queue FROM alkstore._queue_limit l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT 500 LOOP
     EXIT WHEN deleted = n;
     CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
@@ -198,7 +201,7 @@ BEGIN
     SELECT l.queue FROM alkstore._paused_queue l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT n - deleted FOR UPDATE SKIP LOCKED));
   GET DIAGNOSTICS counted = ROW_COUNT;
   deleted := deleted + counted;
-  done := deleted < n AND NOT EXISTS (
+  done := done AND deleted < n AND NOT EXISTS (
     SELECT FROM (
       SELECT r.queue FROM alkstore._receipt r UNION ALL SELECT a.queue FROM alkstore._activity a
       UNION ALL SELECT s.queue FROM alkstore._deletion_scan s UNION ALL SELECT l.queue FROM alkstore._queue_limit l

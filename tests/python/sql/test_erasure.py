@@ -1,6 +1,7 @@
 """[erase-tenant] Nothing of a tenant remains in any table, whatever other sessions do meanwhile."""
 
 import sqlite3
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 from pathlib import Path
 
@@ -105,6 +106,24 @@ def test_an_open_transaction_leaves_nothing(store, target, commits):
             other.commit() if commits else other.rollback()
             assert step(store, "acme")[1], call
             assert search(target, "acme") == [], call
+
+
+@on_postgres
+@pytest.mark.parametrize("has_inherited", [True, False])
+def test_a_claim_during_the_last_step_inherits_no_limit(store, target, has_inherited):
+    store.queue("q/tenant=").set_limit(concurrency=9)
+    store.queue(ACME).enqueue_batch(range(2))
+    if has_inherited:
+        store.queue(ACME).claim_batch("w", 1)
+    waiters = "SELECT 1 FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
+    with ThreadPoolExecutor() as pool, psycopg.connect(target) as eraser:
+        eraser.execute("ALTER FUNCTION alkstore._wait_for_turn SET lock_timeout = '60s'")
+        eraser.commit()
+        assert eraser.execute("SELECT * FROM alkstore.erase_tenant('acme')").fetchone() == (2, True)
+        claim = pool.submit(store.queue(ACME).claim_batch, "w", 1)
+        until(lambda: claim.done() or eraser.execute(waiters).fetchone())
+    assert claim.result() == []
+    assert search(target, "acme") == []
 
 
 @on_postgres

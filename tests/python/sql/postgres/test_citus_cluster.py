@@ -16,8 +16,8 @@ from alkstore import web
 from alkstore.tasks import App, Cron
 from tests.harness.releases import ROOT
 from tests.lint.citus import MOVED
+from tests.python.helpers import erasure
 from tests.python.helpers.citus_cluster import open_cluster
-from tests.python.helpers.erasure import populate, search
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
 from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
@@ -98,10 +98,10 @@ def test_a_locked_row_delays_only_its_own_job(site, operator, gate, call):
 
 def test_an_erased_tenant_is_in_no_table(cluster):
     with cluster.installed() as site, site.open("operator") as store:
-        populate(store, "acme", "acme's secret")
+        erasure.populate(store, "acme", "acme's secret")
         assert store.queue("reports").purge_history(0) == 1
         store.erase_tenant("acme")
-        assert search(site.owner, "acme", site.schema) == []
+        assert erasure.search(site.owner, "acme", site.schema) == []
 
 
 def test_a_burst_worker_runs_all_limited_jobs_and_those_of_tenants(site, operator):
