@@ -12,13 +12,17 @@ REQUIRED = ("finished erasures", "erased records", "erased children of other ten
 
 
 def check_erasures(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
-    """A finished erasure leaves nothing of the jobs that were enqueued before it."""
-    for call in history.named("erase_tenant"):
-        if call.happened and call.result is not None:
-            stats["finished erasures"] += 1
-            for job in filter(None, map(history.jobs.get, call.result)):
-                if job.request and certainly_before(job.request.call, call):
-                    yield f"{job} outlived the erasure of its tenant"
+    """A finished erasure leaves nothing of the jobs that were enqueued before its first step."""
+    calls = list(history.named("erase_tenant"))
+    finished = [call for call in calls if call.happened and call.result is not None]
+    stats["finished erasures"] += len(finished)
+    for call in finished:
+        # A call continues the scan of any step since the previous finished erasure.
+        since = max((other.start for other in finished if other.end < call.start), default=0)
+        steps = [call, *(step for step in calls if step.end >= since and step not in finished)]
+        for job in filter(None, map(history.jobs.get, call.result)):
+            if job.request and all(certainly_before(job.request.call, step) for step in steps):
+                yield f"{job} outlived the erasure of its tenant"
     for job in filter(None, (history.jobs.get(record.id) for record in history.purged)):
         stats["erased records"] += 1
         if job.token and not job.is_erasable:
