@@ -54,7 +54,8 @@ def test_a_shared_limit_costs_the_same_with_any_number_of_tenants() -> None:
         database.store(READY, tenants)
         database.connection.execute("""
             UPDATE __alkstore_job_2 SET queue = 'q/tenant=' || id;
-            INSERT INTO alkstore_set_limit(queue, concurrency) SELECT queue, 9 FROM __alkstore_job_2;
+            INSERT INTO alkstore_set_limit(queue, concurrency)
+            SELECT queue, 9 FROM __alkstore_job_2;
             INSERT INTO alkstore_set_shared_limit(queue, concurrency) VALUES ('q', 1)""")
         next_due = "SELECT next_due FROM __alkstore_next_due_of WHERE queues = json_array('{}')"
         calls: dict[str, tuple[str, list[Any]]] = {
