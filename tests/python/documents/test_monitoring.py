@@ -84,6 +84,8 @@ def test_sql_exporter_gives_the_same_metrics(
     clock = Clock(target)
     clock.hide()
     trouble(store, clock)
+    store.queue("emails").tenant("acme").enqueue(1)
+    check_in(store, "b", "emails/tenant=acme", 1, done=2)
     check_in(store, "a", "emails", 8, busy=3, done=5, retried=1)
     ours = samples(command("metrics")[1])
     [configuration] = (c for c in map(yaml.safe_load, blocks(PAGE, "yaml")) if "collectors" in c)

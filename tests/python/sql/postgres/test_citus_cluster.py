@@ -405,5 +405,7 @@ def test_a_viewer_reads_the_details_of_a_tenants_jobs(site, operator):
     tenant.claim_one("w").ack()
     tenant.claim_one("w").fail("no")
     for kind in ("live", "dead", "finished"):
-        rows = site.sql(f"SELECT * FROM alkstore.{kind}_job_details WHERE queue = 'details'", "viewer")
+        rows = site.sql(
+            f"SELECT * FROM alkstore.{kind}_job_details WHERE queue = 'details'", "viewer"
+        )
         assert [row[2:4] for row in rows] == [("acme", "send")]

@@ -155,8 +155,8 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
 INSERT INTO alkstore_fail(queue, job_id, attempt, error)
 VALUES ('q', 1, 1, 'no' || char(10) || 'address'), ('q', 2, 1, 'full'), ('q', 3, 1, 'full' || char(10) || 'since yesterday'), ('q', 4, 1, NULL);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|dead letters|q|4 dead jobs, 2 with the error: full|SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error FROM alkstore_dead_jobs WHERE queue = 'q';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'q';
-INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'q';
+--> warning|dead letters|q|4 dead jobs, 2 with the error: full|SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error FROM alkstore_dead_job_details WHERE queue = 'q';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = 'q';
+INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = 'q';
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
@@ -227,7 +227,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('a b', 'w');
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('a b', 1, 1);
 UPDATE test_clock SET now = now + 62;
 SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error FROM alkstore_dead_jobs WHERE queue = 'a b';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = 'a b';
+--> SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error FROM alkstore_dead_job_details WHERE queue = 'a b';  -- to retry them (or use alkstore_discard to delete them): INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = 'a b';
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES ('%quoted');
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES (CAST(X'780A273B2053454C45435420313B202D2D' AS TEXT));
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES ('x''\y%plain');
