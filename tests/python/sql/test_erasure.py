@@ -14,8 +14,8 @@ from tests.python.helpers.workers import running
 
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 ACME = "q/tenant=acme"
-# These hold only a base queue or a position, or are empty between calls.
-NOT_POPULATED = ("_shared_limit", "_sweep_mark", "_deletion_scan", "alkstore_enqueue")
+# These hold only a position, or are empty between calls.
+NOT_POPULATED = ("_sweep_mark", "_deletion_scan", "alkstore_enqueue")
 
 
 @pytest.mark.parametrize(("tenant", "n"), [("acme", 1000), ('acme%_*"\\\n\x1fé/tenant=x', 1)])
