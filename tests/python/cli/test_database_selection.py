@@ -25,7 +25,6 @@ from tests.python.helpers.waiting import until
 LOOKS = [("doctor",), ("workers",), ("metrics",), ("streams",), ("schedules",), ("locks",)]
 QUEUE_COMMANDS = [
     ("stats",),
-    ("erase-tenant", "acme", "--yes"),
     ("jobs", "q"),
     ("dead", "q"),
     ("get", "q", "1"),
@@ -41,6 +40,7 @@ QUEUE_COMMANDS = [
     ("history", "q", "--keep", "1d"),
     ("dead-notice", "q", "--to", "n"),
     ("purge-history", "q", "--older-than", "0", "--yes"),
+    ("erase-tenant", "acme", "--yes"),
 ]
 SCHEDULE_COMMANDS = [
     ("schedule", "s", "@every 1h", "q", "1"),
@@ -49,7 +49,7 @@ SCHEDULE_COMMANDS = [
     ("resume-schedule", "s"),
     ("unschedule", "s"),
 ]
-WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[2:])]
+WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:-1])]
 STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
