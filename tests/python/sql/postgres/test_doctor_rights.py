@@ -132,10 +132,11 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         "_doctor_jobs, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, "
         "_jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, _now, "
         "_postponed_parents, _rights, "
-        "activity, batches, child_jobs, consumers, dead_jobs, doctor, get_batch, "
-        "job_history, jobs, limit_usage, "
-        "limits, locks, planned_runs, queue_settings, queue_totals, schedule_details, "
-        "schedule_status, schedules, streams, tenant_stats, version, workers"
+        "_task_name, activity, batches, child_jobs, consumers, dead_job_details, dead_jobs, "
+        "doctor, finished_job_details, get_batch, job_history, jobs, limit_usage, "
+        "limits, live_job_details, locks, planned_runs, queue_settings, queue_totals, "
+        "schedule_details, schedule_status, schedules, shared_limits, streams, tenant_stats, "
+        "version, workers"
     )
     assert doctor_db.findings() == [
         (
