@@ -33,15 +33,16 @@ BEGIN
     UNION ALL
     SELECT j.id FROM alkstore._job j WHERE j.queue = ANY (names) AND NOT j.ready AND j.due_at <= moment
     LIMIT 10000);
-  IF cardinality(ids) > 100 THEN
-    isolation := alkstore._pin_shard(isolation);
-    UPDATE alkstore._job j SET ready = NULL
-    WHERE j.id = ANY (ARRAY(
-      -- IS TRUE keeps the planner from choosing the index of expires_at.
-      SELECT e.id FROM alkstore._job e WHERE e.id = ANY (ids) AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
-      ORDER BY e.id
-      FOR UPDATE SKIP LOCKED));
+  IF cardinality(ids) <= 100 THEN
+    RETURN;
   END IF;
+  isolation := alkstore._pin_shard(isolation);
+  UPDATE alkstore._job j SET ready = NULL
+  WHERE j.id = ANY (ARRAY(
+    -- IS TRUE keeps the planner from choosing the index of expires_at.
+    SELECT e.id FROM alkstore._job e WHERE e.id = ANY (ids) AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
+    ORDER BY e.id
+    FOR UPDATE SKIP LOCKED));
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF text
