@@ -255,8 +255,11 @@ class Claimers:
         `will_write` says that the round has outcomes to send. Otherwise SQLite polls named queues
         first, because even an empty claim takes the write lock.
         """
+        avoids_write = session.calls.SINGLE_WRITER and not will_write
+        if len(due) == 1 and due[0].expects_jobs and not (avoids_write or due[0].group.refused):
+            return list(due)
         now = time.monotonic()
-        if session.calls.SINGLE_WRITER and not will_write:
+        if avoids_write:
             polled = [each for each in due if not (each.is_tenant and each.expects_jobs)]
         else:
             polled = [claimer for claimer in due if not claimer.expects_jobs]
@@ -325,7 +328,7 @@ class Claimers:
             )
             claimer.record_claim(wanted[queue], sizes, stopped_by.get(queue), requested_at)
             claimer.subscription.report_claim(found_jobs=claimer.expects_jobs)
-            if claimer.stopped_by == "locked":
+            if claimer.stopped_by == "locked" and claimer.backoff_until > requested_at:
                 self._postpone(claimer, claimer.backoff_until)
         return Reply(by_queue, wanted, unsettled, len(rows), payload_bytes, requested_at, took_s)
 

@@ -29,6 +29,7 @@ _MAX_UPCOMING = 64  # a round considers this many queues of a group, which bound
 _MAX_OWED = 250  # jobs; a group that has fallen further behind does not catch up
 _MAX_HOLD_S = 1.0  # a tenant's `next_due` may be later than the opening of the shared limit
 _MAX_LOCKED = 8  # after this many locked tenants in a row, the lock is probably the shared limit's
+_SHARED_LOCK_S = 0.02  # the longest pause between the first claims that find a shared limit locked
 _FORGET_SHARED_S = 60.0  # after a shared limit last stopped a claim
 _UNLIMITED = 2**31
 _TURNS, _BY_TURN = count(), attrgetter("turn")
@@ -65,7 +66,7 @@ class Claimer:
         self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
         self.backoff_until = 0.0
         self._backoff = Backoff()
-        self._turn_backoff = Backoff(max_s=1.0, first_s=0.002)
+        self._turn_backoff = Backoff(max_s=_MAX_HOLD_S, first_s=0.002)
         self._prefetch_backoff = Backoff(max_s=1.0)
         self._prefetch_at = 0.0
 
@@ -91,7 +92,12 @@ class Claimer:
         self.has_backlog = len(sizes) == n
         self.empty_claim_at = None if self.expects_jobs else requested_at
         if stopped_by == "locked":  # the other transaction's commit sends no wake-up
-            self.backoff_until = now + self._turn_backoff.next_s()
+            wait_s = self._turn_backoff.next_s()
+            if wait_s < _MAX_HOLD_S and self.group.is_shared(now):
+                # It is probably another worker's claim, so no tenant should overtake this one.
+                self.group.hold(now + min(wait_s, _SHARED_LOCK_S))
+            else:
+                self.backoff_until = now + wait_s
         else:
             self._turn_backoff.reset()
         if stopped_by == "capacity":  # the more often this happens, the less a prefetch is worth
@@ -231,18 +237,23 @@ class Rotation:
 
     def upcoming(self, now: float, paused: Container[str]) -> list[Claimer]:
         """Return the next queues of each group that is not held."""
+        if len(self.groups) == 1 and not paused:
+            [only] = self.groups
+            if len(only.due) == 1 and only.held_until <= now:
+                return only.due.copy()
         groups = [group for group in self.groups if group.held_until <= now]
-        if len(groups) == 1 and len(groups[0].due) == 1 and not paused:
-            return groups[0].due.copy()
         # A group that is ahead by a batch of short jobs must not wait for as many long ones.
-        groups.sort(key=lambda group: (min(group.served_at, now - ROTATION_S), group.jobs))
+        groups.sort(key=lambda g: (min(g.served_at, now - ROTATION_S), g.jobs, g.served_at))
         return [claimer for group in groups for claimer in group.upcoming(now, paused)]
 
     def record_claim(self, claimer: Claimer, n: int, jobs: int, stopped_by: str | None) -> None:
         """End a queue's turn, unless it could not use it. Call before `Claimer.record_claim`."""
-        group, now = claimer.group, time.monotonic()
-        group.record_claim(claimer, jobs, stopped_by, now)
-        has_others = len(group.due) > 1
+        group, has_others = claimer.group, len(claimer.group.due) > 1
+        if len(self.groups) == 1 and not (has_others or claimer.is_tenant):
+            group.jobs, group.refused = self._clock + 1, None  # any other queue would come next
+            group.served_at, claimer.turn = time.monotonic(), next(_TURNS)
+            return
+        group.record_claim(claimer, jobs, stopped_by, now := time.monotonic())
         if not has_others:
             claimer.turn = next(_TURNS)
             group.new.clear()

@@ -224,3 +224,15 @@ def test_the_work_of_a_round_does_not_grow_with_the_due_or_waiting_tenants(local
         return len(events)
 
     assert steps(10_000) <= 1.1 * steps(1000)
+
+
+def test_a_locked_tenant_keeps_its_turn_under_a_shared_limit_unless_it_stays_locked(local):
+    state = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True)
+    first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
+    state._record_listing(listed, time.monotonic())
+    heads = []
+    for reason in ["shared_limit"] + ["locked"] * 10:
+        reply = ([], {first.queue: reason}, {})
+        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, {})
+        heads.append(first.group.due[0])
+    assert heads == [first] * 10 + [second]
