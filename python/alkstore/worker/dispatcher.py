@@ -16,9 +16,9 @@ from operator import attrgetter
 
 from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
-from ..consume.claimers import Claimer, Claimers, Reply
+from ..consume.claimers import Claimers, Reply
 from ..consume.maintenance import Maintenance
-from ..consume.rotation import ROTATION_S, divide
+from ..consume.rotation import ROTATION_S, Claimer, divide
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
