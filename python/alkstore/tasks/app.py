@@ -209,8 +209,8 @@ class App:
 
         Raises:
             InvalidName: `tenant` is empty or reserved, or has another type.
-            Busy: The steps deleted nothing for 10 minutes, or 30 seconds with `tx`. Usually, another
-                transaction has locked the remaining rows.
+            Busy: The steps deleted nothing for 10 minutes, or 30 seconds with `tx`. Usually,
+                another transaction has locked the remaining rows.
         """
         return self._database.store(tx).erase_tenant(tenant, tx=tx)
 
