@@ -29,7 +29,7 @@ COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_with_capacity`: either
 and `stopped_by` are set.
 
 - `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
-  `alone`, `limit`, `locked` or `duplicate`.';
+  `alone`, `limit`, `shared_limit`, `locked` or `duplicate`.';
 
 CREATE TYPE alkstore.claimed_job AS (
 	job_id bigint,
@@ -239,8 +239,7 @@ DECLARE
   is_tenant boolean := strpos(queue, '/tenant=') > 0;
   prefix text;  -- NULL for the tenant for notices, which inherits no limits
   is_outdated boolean;  -- the queue has to inherit other limits than those in its row
-  has_lapsed boolean;
-  tick bigint;
+  free record;
   allowance bigint;
 BEGIN
   -- This finds nothing if a claim has just replaced the row. The check is only a shortcut, and is made again under the lock.
@@ -264,20 +263,14 @@ BEGIN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'limit' END;
     wanted := 0::bigint;
     RETURN;
-  -- The probe reads the ready index backward, because dead entries collect at its front (walk.sql).
-  ELSIF (SELECT j.id FROM alkstore._job j WHERE j.queue = _admit.queue AND j.ready
-      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NULL
-    AND NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _admit.queue AND NOT j.ready AND j.due_at <= moment)
-  THEN
+  ELSIF NOT alkstore._has_due_entry(queue, moment) THEN
     wanted := 0::bigint;
     RETURN;
   END IF;
-  IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN  -- an exception block is only worth its cost for a wait
-    IF (CASE WHEN capacity IS NULL THEN NOT alkstore._wait_for_turn(queue) ELSE true END) THEN
-      reason := 'locked';
-      wanted := 0::bigint;
-      RETURN;
-    END IF;
+  IF NOT alkstore._take_turn(queue, capacity IS NULL) THEN
+    reason := 'locked';
+    wanted := 0::bigint;
+    RETURN;
   END IF;
 
   SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
@@ -288,7 +281,9 @@ BEGIN
   IF is_tenant AND alkstore._is_outdated(l, of_prefix) THEN
     -- The prefix is read again under the lock. Otherwise this claim could undo a change that another claim has just copied.
     SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = prefix;
-    IF alkstore._is_outdated(l, of_prefix) THEN
+    IF NOT alkstore._has_backlog(queue, moment) THEN  -- erase_tenant may have held the lock, and the row must not come back
+      wanted := 0::bigint;
+    ELSIF alkstore._is_outdated(l, of_prefix) THEN
       PERFORM alkstore._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
       limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit.queue);
       SELECT * INTO l FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
@@ -297,28 +292,69 @@ BEGIN
   moment := alkstore._now();
   IF limit_row IS NULL THEN
     RETURN;
-  ELSIF l.concurrency IS NOT NULL THEN
-    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
-    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
-    IF has_lapsed THEN
-      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
-      -- slot. Otherwise slot = false makes the heartbeat fail.
-      WITH freed AS (
-        UPDATE alkstore._job j SET slot = false
-        WHERE j.id = ANY (ARRAY(
-          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
-          FOR NO KEY UPDATE SKIP LOCKED))
-        RETURNING j.id)
-      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
-    END IF;
   END IF;
-  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
-  tick := date_part('epoch', moment)::bigint * l.rate;
-  allowance := least(
-    capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  free := alkstore._allowance(l, capacity, moment);
+  held := free.held;
+  allowance := free.jobs;
   IF allowance < wanted THEN
     reason := CASE allowance WHEN capacity THEN 'capacity' ELSE 'limit' END;
     wanted := allowance;
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._admit_shared(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT shared_held bigint[], OUT reason text) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  base text := alkstore._base_queue(queue);
+  name text := alkstore._shared_name(queue);
+  asked bigint := wanted;
+  shared alkstore._queue_limit%ROWTYPE;
+  own alkstore._queue_limit%ROWTYPE;
+  free record;
+BEGIN
+  -- These checks are shortcuts, as in _admit. They keep a claim that can take nothing from holding up all other tenants.
+  wanted := 0::bigint;
+  moment := alkstore._now();
+  SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  IF capacity = 0 OR shared.queue = name AND alkstore._opens_at(shared) > moment THEN
+    reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'shared_limit' END;
+    RETURN;
+  ELSIF limit_row IS NOT NULL THEN
+    SELECT * INTO own FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    IF own.queue = _admit_shared.queue AND alkstore._opens_at(own) > moment THEN
+      IF NOT own.inherited OR EXISTS (SELECT FROM alkstore._current_limits c WHERE c.queue = own.queue) THEN
+        reason := 'limit';
+        RETURN;
+      END IF;
+    END IF;
+  END IF;
+  IF NOT alkstore._has_due_entry(queue, moment) THEN
+    RETURN;
+  ELSIF NOT alkstore._take_turn(base, capacity IS NULL) THEN
+    reason := 'locked';
+    RETURN;
+  END IF;
+
+  IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
+    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+  END IF;
+  SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+  FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  IF shared.queue IS DISTINCT FROM name THEN
+    shared_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = name);
+    SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
+  END IF;
+  IF wanted > 0 AND shared_row IS NOT NULL THEN
+    free := alkstore._allowance(shared, capacity, moment);
+    shared_held := free.held;
+    held := coalesce(held, shared_held);
+    limit_row := coalesce(limit_row, shared_row);
+    IF free.jobs < asked AND free.jobs <= wanted THEN
+      reason := CASE free.jobs WHEN capacity THEN 'capacity' ELSE 'shared_limit' END;
+      wanted := free.jobs;
+    END IF;
   END IF;
 END $$;
 
@@ -376,6 +412,44 @@ BEGIN
   PERFORM alkstore._advance_sequence('alkstore._place_event_offset_seq'::regclass, highest);
 END $$;
 
+CREATE TABLE alkstore._queue_limit (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    concurrency bigint,
+    rate bigint,
+    per_s bigint NOT NULL,
+    next_tick bigint NOT NULL,
+    held bigint[] NOT NULL,
+    reopens_at bigint DEFAULT 0 NOT NULL,
+    inherited boolean DEFAULT false NOT NULL
+);
+
+CREATE FUNCTION alkstore._allowance(l alkstore._queue_limit, capacity bigint, moment timestamp with time zone, OUT jobs bigint, OUT held bigint[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  has_lapsed boolean;
+  tick bigint;
+BEGIN
+  IF l.concurrency IS NOT NULL THEN
+    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
+    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
+    IF has_lapsed THEN
+      -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
+      -- slot. Otherwise slot = false makes the heartbeat fail.
+      WITH freed AS (
+        UPDATE alkstore._job j SET slot = false
+        WHERE j.id = ANY (ARRAY(
+          SELECT o.id FROM alkstore._job o WHERE o.id = ANY (held) AND o.claim_expires_at < moment
+          FOR NO KEY UPDATE SKIP LOCKED))
+        RETURNING j.id)
+      SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
+    END IF;
+  END IF;
+  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+  tick := date_part('epoch', moment)::bigint * l.rate;
+  jobs := least(capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+END $$;
+
 CREATE TABLE alkstore._job (
     id bigint NOT NULL,
     priority bigint NOT NULL,
@@ -409,6 +483,35 @@ WITH (autovacuum_vacuum_scale_factor='0.01');
 CREATE FUNCTION alkstore._alone(j alkstore._job) RETURNS boolean
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 $$;
+
+CREATE FUNCTION alkstore._anonymize_children(suffix text, passed bigint, last_id bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ids bigint[];
+  parents bigint[];
+  queues text[];
+  renamed bigint;
+BEGIN
+  SELECT array_agg(c.job_id), array_agg(DISTINCT c.parent_id) INTO ids, parents FROM alkstore._child c
+  WHERE c.job_id > passed AND c.job_id <= last_id AND alkstore._is_of_tenant(c.queue, suffix) AND c.outcome <> 'live';
+  IF ids IS NULL THEN
+    RETURN true;
+  END IF;
+  queues := ARRAY(SELECT p.queue FROM alkstore._job p WHERE p.id = ANY (parents) FOR KEY SHARE SKIP LOCKED);
+  PERFORM alkstore._wake(q.queue) FROM (SELECT DISTINCT unnest(queues)) q (queue);  -- claims skip the parents until this transaction ends
+  UPDATE alkstore._child c SET queue = split_part(c.queue, '/tenant=', 1)
+  WHERE c.job_id = ANY (ARRAY(
+    SELECT l.job_id FROM alkstore._child l
+    WHERE l.job_id = ANY (ids) AND CASE
+      WHEN (SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = l.parent_id) IS NULL THEN true
+      WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL
+        THEN (SELECT true FROM alkstore._batch b WHERE b.job_id = l.parent_id FOR KEY SHARE SKIP LOCKED)
+      ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED) END
+    FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS renamed = ROW_COUNT;
+  RETURN renamed = cardinality(ids);
+END $$;
 
 CREATE FUNCTION alkstore._backoff_s(base bigint, attempt bigint) RETURNS bigint
     LANGUAGE plpgsql
@@ -498,7 +601,7 @@ BEGIN
   INTO buried, keyed, freed_queue, related
   FROM gone g;
   IF freed_queue IS NOT NULL THEN
-    freed_queue := alkstore._wake(freed_queue);
+    freed_queue := alkstore._wake_freed(freed_queue);
   END IF;
   IF related IS NOT NULL THEN
     PERFORM alkstore._end_tracked(related, 'dead');
@@ -601,7 +704,7 @@ BEGIN
       PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
     END IF;
     IF claims.has_slot THEN
-      PERFORM alkstore._wake(claims.queue);
+      PERFORM alkstore._wake_freed(claims.queue);
     END IF;
   END LOOP;
   DELETE FROM alkstore._job j WHERE j.id = ANY (ids);
@@ -711,6 +814,24 @@ BEGIN
       USING ERRCODE = 'AK003', HINT = 'Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are not in an earlier element.';
   END IF;
   RETURN coalesce(histogram, '{}');
+END $$;
+
+CREATE FUNCTION alkstore._check_limit(concurrency bigint, rate bigint, per_s bigint) RETURNS bigint
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  IF concurrency NOT BETWEEN 1 AND 1000 THEN
+    RAISE EXCEPTION 'invalid_option: concurrency must be a whole number from 1 to 1000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', concurrency);
+  ELSIF rate NOT BETWEEN 1 AND 1000000 THEN
+    RAISE EXCEPTION 'invalid_option: rate must be a whole number from 1 to 1000000'
+      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', rate);
+  ELSIF per_s IS NOT NULL AND rate IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: per_s requires a rate'
+      USING ERRCODE = 'AK003', HINT = 'The queue is limited to rate jobs in per_s seconds.';
+  END IF;
+  RETURN alkstore._check_option('per_s', coalesce(per_s, 1), 1);
 END $$;
 
 CREATE FUNCTION alkstore._check_name(what text, name text) RETURNS text
@@ -1023,6 +1144,8 @@ DECLARE
   epoch_s float8;
   limit_row tid;  -- NULL on a queue without limits
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
+  shared_row tid;  -- these two are the same for a shared limit (shared_limit.sql)
+  shared_held bigint[];
   reason text;  -- why the claim returns fewer than n jobs
   keep_s bigint;
   recorded bigint[];
@@ -1044,8 +1167,14 @@ BEGIN
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
     IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
-      SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-      FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
+      SELECT l.ctid INTO shared_row FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_claim.queue);
+      IF FOUND THEN
+        SELECT * INTO wanted, limit_row, shared_row, moment, held, shared_held, reason
+        FROM alkstore._admit_shared(_claim.queue, capacity, wanted, limit_row, shared_row);
+      ELSE
+        SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+        FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
+      END IF;
       IF wanted <= 0 THEN
         IF capacity IS NOT NULL AND reason IS NOT NULL THEN
           RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
@@ -1120,7 +1249,12 @@ BEGIN
   moment := alkstore._now();
   epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
   IF limit_row IS NOT NULL THEN
-    PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
+    IF limit_row IS DISTINCT FROM shared_row THEN
+      PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
+    END IF;
+    IF shared_row IS NOT NULL THEN
+      PERFORM alkstore._record_admitted(alkstore._shared_name(queue), moment, shared_held, picked, shared_row);
+    END IF;
   END IF;
   IF 1 < ANY (new_attempts) AND alkstore._has_settings() THEN
     keep_s := alkstore._history_s(queue);
@@ -1161,6 +1295,33 @@ END $$;
 CREATE FUNCTION alkstore._cut(error text) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT left(error, 65536) $$;
+
+CREATE FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigint[], n bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  deleted bigint;
+BEGIN
+  DELETE FROM alkstore._attempt a
+  WHERE a.ctid = ANY (ARRAY(
+    SELECT l.ctid FROM unnest(job_ids, attempts) i (job_id, attempt), LATERAL (
+      SELECT o.ctid FROM alkstore._attempt o WHERE o.job_id = i.job_id AND o.attempt = i.attempt FOR UPDATE SKIP LOCKED) l
+    LIMIT n));
+  GET DIAGNOSTICS deleted = ROW_COUNT;
+  RETURN deleted;
+END $$;
+
+CREATE FUNCTION alkstore._delete_ended_batches(job_ids bigint[], n bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  deleted bigint;
+BEGIN
+  DELETE FROM alkstore._ended_batch b
+  WHERE b.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._ended_batch l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS deleted = ROW_COUNT;
+  RETURN deleted;
+END $$;
 
 CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
     LANGUAGE plpgsql SECURITY DEFINER ROWS 10
@@ -1262,7 +1423,7 @@ BEGIN
     RETURN false;
   END IF;
   IF had_slot THEN
-    queue := alkstore._wake(queue);
+    queue := alkstore._wake_freed(queue);
   END IF;
   IF was_tracked THEN
     PERFORM alkstore._end_tracked(ARRAY[_end_keyed.job_id], CASE WHEN attempt IS NULL THEN 'cancelled' ELSE 'done' END);
@@ -1388,6 +1549,157 @@ BEGIN
   RETURN job_id;
 END $$;
 
+CREATE FUNCTION alkstore._erase_jobs(live bigint[], dead bigint[], kept bigint[], n bigint, width bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ids bigint[] := ARRAY(SELECT i.id FROM unnest(live || dead) i (id) WHERE i.id NOT IN (SELECT unnest(kept)) ORDER BY i.id LIMIT n);
+  last_id bigint := ids[cardinality(ids)];
+  parent bigint;
+  freed text[];
+BEGIN
+  FOREACH parent IN ARRAY ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (live || dead) ORDER BY b.job_id) LOOP
+    EXIT WHEN parent > last_id;
+    IF parent = ANY (ids) THEN
+      PERFORM FROM alkstore._batch b WHERE b.job_id = parent FOR UPDATE SKIP LOCKED;
+      IF FOUND THEN
+        width := width - alkstore._purge_batch(parent, width);
+        IF width > 0 THEN
+          PERFORM alkstore._forget_children(ARRAY[parent]);  -- before _end_tracked, which would record the batch
+          CONTINUE;
+        END IF;
+        PERFORM alkstore._mark_batch(parent, true);
+      END IF;
+    END IF;
+    last_id := parent - 1;
+  END LOOP;
+  live := ARRAY(SELECT unnest(live) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
+  dead := ARRAY(SELECT unnest(dead) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
+  DELETE FROM alkstore._dead_job d WHERE d.id = ANY (dead);
+  WITH gone AS (DELETE FROM alkstore._job j WHERE j.id = ANY (live) RETURNING j.queue, j.slot)
+  SELECT array_agg(DISTINCT g.queue) FILTER (WHERE g.slot) INTO freed FROM gone g;
+  PERFORM alkstore._wake_freed(f.queue) FROM unnest(freed) f (queue);
+  PERFORM alkstore._end_tracked(live, 'cancelled');
+  PERFORM alkstore._leave(live);
+  RETURN (cardinality(live) + cardinality(dead))::bigint;
+END $$;
+
+CREATE FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean) RETURNS record
+    LANGUAGE plpgsql
+    SET enable_seqscan TO 'on'
+    AS $$
+DECLARE
+  name text;
+  changed text[];
+  counted bigint;
+BEGIN
+  deleted := 0::bigint;
+  DELETE FROM alkstore._receipt r WHERE r.ctid = ANY (ARRAY(
+    SELECT l.ctid FROM alkstore._receipt l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
+  DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
+    SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
+  PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);
+  -- A claim that still sees the jobs could be inheriting a limit (admit.sql). More advisory locks could fill the server's lock table.
+  done := true = ALL (ARRAY(
+    SELECT pg_try_advisory_xact_lock(alkstore._limit_key(alkstore._base_queue(p.queue) || suffix))
+    FROM (SELECT l.queue FROM alkstore._queue_limit l WHERE alkstore._is_of_tenant(l.queue, '/tenant=') LIMIT 500) p));
+  FOR name IN SELECT l.queue FROM alkstore._queue_limit l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT 500 LOOP
+    EXIT WHEN deleted = n;
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = name RETURNING (NOT l.inherited)::int::bigint INTO counted;
+    deleted := deleted + coalesce(counted, 0);
+  END LOOP;
+  DELETE FROM alkstore._queue_setting s WHERE s.queue = ANY (ARRAY(
+    SELECT l.queue FROM alkstore._queue_setting l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT n - deleted FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS counted = ROW_COUNT;
+  deleted := deleted + counted;
+  changed := ARRAY(
+    SELECT l.queue FROM alkstore._queue_setting l
+    WHERE alkstore._is_of_tenant(l.notice_queue, suffix) AND NOT alkstore._is_of_tenant(l.queue, suffix)
+    LIMIT width
+    FOR UPDATE SKIP LOCKED);
+  PERFORM alkstore.set_dead_notice(c.queue) FROM unnest(changed) c (queue);
+  DELETE FROM alkstore._paused_queue p WHERE p.queue = ANY (ARRAY(
+    SELECT l.queue FROM alkstore._paused_queue l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT n - deleted FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS counted = ROW_COUNT;
+  deleted := deleted + counted;
+  done := done AND deleted < n AND NOT EXISTS (
+    SELECT FROM (
+      SELECT r.queue FROM alkstore._receipt r UNION ALL SELECT a.queue FROM alkstore._activity a
+      UNION ALL SELECT s.queue FROM alkstore._deletion_scan s UNION ALL SELECT l.queue FROM alkstore._queue_limit l
+      UNION ALL SELECT s.queue FROM alkstore._queue_setting s UNION ALL SELECT s.notice_queue FROM alkstore._queue_setting s
+      UNION ALL SELECT p.queue FROM alkstore._paused_queue p) t
+    WHERE alkstore._is_of_tenant(t.queue, suffix));
+END $$;
+
+CREATE FUNCTION alkstore._erase_window(suffix text, passed bigint, last_id bigint, n bigint, width bigint, OUT deleted bigint, OUT remaining bigint) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ids bigint[];
+  queues text[];
+  live bigint[];
+  dead bigint[];
+  batches bigint[];
+  locked bigint[];
+  kept bigint[];
+  history record;
+BEGIN
+  deleted := 0::bigint;
+  -- The spare candidates take the place of locked jobs.
+  SELECT array_agg(e.job_id), array_agg(DISTINCT e.queue), array_agg(e.job_id) FILTER (WHERE e.kind = 'live'),
+    array_agg(e.job_id) FILTER (WHERE e.kind = 'dead'), array_agg(e.job_id) FILTER (WHERE e.kind = 'batch')
+  INTO ids, queues, live, dead, batches
+  FROM alkstore._find_erasable(suffix, passed, last_id, n + 100) e;
+  IF ids IS NULL THEN
+    RETURN;
+  END IF;
+  locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (live) FOR UPDATE SKIP LOCKED);
+  kept := ARRAY(SELECT unnest(live) EXCEPT SELECT unnest(locked)) || alkstore._lock_tracked(locked, true) || alkstore._lock_keyed(locked);
+  locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
+  kept := kept || ARRAY(SELECT unnest(dead) EXCEPT SELECT unnest(locked));
+
+  -- Only the job or its last attempt has the payload that identifies a notice, so the earlier attempts go first. The queue is compared
+  -- because an ID can repeat (core/sequences.sql).
+  SELECT array_agg(h.job_id) AS job_ids, array_agg(h.attempt) AS attempts, count(*) AS total, count(h.is_locked) AS locked INTO history
+  FROM (
+    SELECT a.job_id, a.attempt,
+      (SELECT true FROM alkstore._attempt l WHERE l.job_id = a.job_id AND l.attempt = a.attempt FOR UPDATE SKIP LOCKED) AS is_locked
+    FROM alkstore._attempt a WHERE a.job_id = ANY (ids) AND array_position(queues, a.queue) IS NOT NULL
+    ORDER BY a.job_id, a.attempt
+    LIMIT n) h;
+  IF history.locked = history.total THEN
+    deleted := alkstore._delete_attempts(history.job_ids, history.attempts, n);
+    deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
+    deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
+  END IF;
+  remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);
+END $$;
+
+CREATE FUNCTION alkstore._find_erasable(suffix text, passed bigint, last_id bigint, n bigint) RETURNS TABLE(job_id bigint, kind text, queue text)
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  escaped text := left(substr(to_json(suffix)::text, 2), -1);
+  form text := alkstore._notice_form();
+BEGIN
+  RETURN QUERY
+  SELECT r.id, r.kind, r.queue
+  FROM (
+    SELECT j.id, 'live'::text AS kind, j.queue, j.payload, j.notice FROM alkstore._job j
+    UNION ALL SELECT d.id, 'dead'::text, d.queue, d.payload, d.notice FROM alkstore._dead_job d
+    UNION ALL SELECT a.job_id, 'attempt'::text, a.queue, a.payload, true FROM alkstore._attempt a
+    UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b) r
+  WHERE r.id > passed AND r.id <= last_id AND CASE
+    WHEN alkstore._is_of_tenant(r.queue, suffix) THEN true
+    WHEN pg_column_size(r.payload) > CASE WHEN r.notice THEN 400004 ELSE 2004 END THEN false
+    WHEN NOT starts_with(r.payload::text, '{"queue":"') THEN false
+    WHEN alkstore._is_of_tenant(split_part(substr(r.payload::text, 11), '","job_id":', 1), escaped) THEN left(r.payload::text, 400000) ~ form
+  END
+  ORDER BY r.id
+  LIMIT n;
+END $$;
+
 CREATE TABLE alkstore._schedule (
     name text NOT NULL COLLATE pg_catalog."C",
     spec text NOT NULL COLLATE pg_catalog."C",
@@ -1507,6 +1819,8 @@ BEGIN
       ('child_jobs', '{_child}'::text[]), ('job_history', '{_attempt}'), ('dead_jobs', '{_dead_job}'), ('_postponed_parents', '{_job}'),
       ('jobs', '{_job,_dead_job,_keyed_job,_child,_batch}'), ('queue_stats', '{_job,_dead_job,_child,_batch,_paused_queue}'),
       ('batches', '{_job,_child,_batch,_batch_tally,_ended_batch}'),
+      ('live_job_details', '{_job,_dead_job,_keyed_job,_child,_batch}'), ('dead_job_details', '{_dead_job}'),
+      ('finished_job_details', '{_attempt}'), ('shared_limits', '{_job,_queue_limit,_paused_queue}'),
       ('limit_usage', '{_job,_queue_limit,_paused_queue}'), ('_held_queues', '{_activity}')) r (name, tables)
     JOIN pg_catalog.pg_class v ON v.relname = r.name
     JOIN pg_catalog.pg_proc p ON p.pronamespace = v.relnamespace AND p.proname = '_begin'
@@ -1530,6 +1844,15 @@ BEGIN
      WHERE j.queue = _has_backlog.queue AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
      ORDER BY j.due_at LIMIT 1),
     false);
+END $$;
+
+CREATE FUNCTION alkstore._has_due_entry(queue text, moment timestamp with time zone) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN (SELECT j.id FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready
+      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NOT NULL
+    OR EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
 END $$;
 
 CREATE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
@@ -1629,16 +1952,9 @@ BEGIN
           END;
 END $_$;
 
-CREATE TABLE alkstore._queue_limit (
-    queue text NOT NULL COLLATE pg_catalog."C",
-    concurrency bigint,
-    rate bigint,
-    per_s bigint NOT NULL,
-    next_tick bigint NOT NULL,
-    held bigint[] NOT NULL,
-    reopens_at bigint DEFAULT 0 NOT NULL,
-    inherited boolean DEFAULT false NOT NULL
-);
+CREATE FUNCTION alkstore._is_of_tenant(queue text, suffix text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT substr(queue, strpos(queue, '/tenant=')) = suffix AND NOT starts_with(queue, '__alkstore_') $$;
 
 CREATE FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) RETURNS boolean
     LANGUAGE sql IMMUTABLE
@@ -1925,6 +2241,13 @@ CREATE FUNCTION alkstore._next_planned(name text) RETURNS timestamp with time zo
     AS $$
   SELECT coalesce(min(r.run_at), timestamptz '9999-01-01 00:00:00+00') FROM alkstore._planned_run r WHERE r.name = _next_planned.name
 $$;
+
+CREATE FUNCTION alkstore._notice_form() RETURNS text
+    LANGUAGE sql STABLE
+    AS $_$
+  SELECT format(
+    '^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', format('"(?:[^"%1$s]|%1$s.)*"', repeat(chr(92), 2)))
+$_$;
 
 CREATE FUNCTION alkstore._notify(queue text) RETURNS text
     LANGUAGE plpgsql
@@ -2265,6 +2588,7 @@ END $$;
 CREATE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
     SET jit TO 'off'
     AS $$
 DECLARE
@@ -2272,16 +2596,18 @@ DECLARE
   bound text := queue || '/tenant>';
   name text;
   claims bigint[];
+  has_slots boolean;
   limit_row tid;
   locks int := 0;
 BEGIN
-  FOR name, claims, limit_row IN
-    SELECT l.queue, l.held, l.ctid FROM alkstore._queue_limit l
+  FOR name, claims, has_slots, limit_row IN
+    SELECT l.queue, l.held, l.concurrency IS NOT NULL, l.ctid FROM alkstore._queue_limit l
     WHERE l.queue > prefix AND l.queue < bound AND l.inherited
       AND (l.rate IS NULL OR l.next_tick <= date_part('epoch', moment)::bigint * l.rate)
     ORDER BY l.queue
   LOOP
     CONTINUE WHEN EXISTS (SELECT FROM alkstore._job j WHERE j.id = ANY (claims) AND j.claim_expires_at IS NOT NULL);
+    CONTINUE WHEN has_slots AND (SELECT true FROM alkstore._job j WHERE j.queue = name AND NOT j.ready ORDER BY j.due_at OFFSET 100 LIMIT 1);
     EXIT WHEN locks = 500 OR NOT pg_try_advisory_xact_lock(alkstore._limit_key(prefix));
     CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._limit_key(name));
     locks := locks + 1;
@@ -2405,6 +2731,33 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
+CREATE FUNCTION alkstore._put_tenants_aside(names text[], moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ids bigint[];
+  isolation text := current_setting('transaction_isolation');
+BEGIN
+  IF current_setting('transaction_read_only')::boolean OR isolation <> 'read committed' THEN  -- a write could fail the listing
+    RETURN;
+  END IF;
+  ids := ARRAY(
+    SELECT j.id FROM alkstore._job j WHERE j.queue = ANY (names) AND j.ready
+    UNION ALL
+    SELECT j.id FROM alkstore._job j WHERE j.queue = ANY (names) AND NOT j.ready AND j.due_at <= moment
+    LIMIT 10000);
+  IF cardinality(ids) <= 100 THEN
+    RETURN;
+  END IF;
+  isolation := alkstore._pin_shard(isolation);
+  UPDATE alkstore._job j SET ready = NULL
+  WHERE j.id = ANY (ARRAY(
+    -- IS TRUE keeps the planner from choosing the index of expires_at.
+    SELECT e.id FROM alkstore._job e WHERE e.id = ANY (ids) AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
+    ORDER BY e.id
+    FOR UPDATE SKIP LOCKED));
+END $$;
+
 CREATE FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid DEFAULT NULL::tid) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2417,7 +2770,7 @@ BEGIN
       nullif((greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked)) / l.rate, epoch_s), l.reopens_at),
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
   WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _record_admitted.queue))
-    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue;
+    AND l.queue IS NOT DISTINCT FROM _record_admitted.queue AND coalesce(l.concurrency, l.rate) IS NOT NULL;
 END $$;
 
 CREATE FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) RETURNS boolean
@@ -2554,7 +2907,7 @@ BEGIN
     due := alkstore._now() + make_interval(secs => delay_s);  -- the update may have waited, and the delay starts after that
     UPDATE alkstore._job j SET run_at = due, ready = false, due_at = due WHERE j.id = _release.job_id;
   END IF;
-  queue := alkstore._wake(queue);
+  queue := alkstore._wake_freed(queue);
   RETURN true;
 END $$;
 
@@ -2587,6 +2940,23 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._resume_scan(name text, older_than_s bigint, OUT is_busy boolean, OUT queue text, OUT passed bigint) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  scan alkstore._deletion_scan%ROWTYPE;
+BEGIN
+  is_busy := NOT pg_try_advisory_xact_lock(hashtextextended(older_than_s || ' ' || name, 'alkstore._deletion_scan'::regclass::oid::bigint));
+  IF NOT is_busy THEN
+    DELETE FROM alkstore._deletion_scan s WHERE s.name = _resume_scan.name AND s.older_than_s = _resume_scan.older_than_s
+    RETURNING s.* INTO scan;
+    IF scan.saved_at >= alkstore._now() - interval '1 hour' THEN
+      queue := scan.queue;
+      passed := scan.passed;
+    END IF;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._retry(queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
@@ -2614,7 +2984,7 @@ BEGIN
     ready = (due <= moment),
     due_at = CASE WHEN due > moment THEN due ELSE '-infinity' END
   WHERE j.id = job_id;
-  queue := alkstore._wake(queue);
+  queue := alkstore._wake_freed(queue);
   RETURN true;
 END $$;
 
@@ -2697,7 +3067,8 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
       active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
-      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent}'),
+      subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent,
+      shared_limits}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
@@ -2706,9 +3077,10 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('viewer', '{jobs,dead_jobs,queue_stats,schedules,locks,streams,consumers,workers,activity,doctor,_now,_rights,_doctor_jobs,
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
-      _postponed_parents,queue_totals,tenant_stats,schedule_status,batches,get_batch}'),
+      _postponed_parents,queue_totals,tenant_stats,schedule_status,batches,get_batch,shared_limits,
+      live_job_details,dead_job_details,finished_job_details,_task_name}'),
     ('operator', '{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
-      notify_default,set_notify_default,reschedule,set_history,set_dead_notice}'),
+      notify_default,set_notify_default,reschedule,set_history,set_dead_notice,set_shared_limit,erase_tenant,purge_history}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
@@ -2817,12 +3189,10 @@ END $$;
 
 CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
     LANGUAGE plpgsql
-    AS $_$
+    AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  -- Matches a JSON string. A literal backslash would depend on standard_conforming_strings.
-  quoted text := format('"(?:[^"%1$s]|%1$s.)*"', repeat(chr(92), 2));
-  form text := format('^[{]"queue":%1$s,"job_id":-?[0-9]+,"last_error":%1$s,"died_at":-?[0-9]+[}]$', quoted);
+  form text := alkstore._notice_form();
   dead record;
 BEGIN
   PERFORM alkstore._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
@@ -2844,7 +3214,7 @@ BEGIN
   IF FOUND THEN
     notice_queue := alkstore._wake(notice_queue);
   END IF;
-END $_$;
+END $$;
 
 CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) RETURNS void
     LANGUAGE plpgsql
@@ -2897,6 +3267,13 @@ BEGIN
     WHERE mark.distance < 2000000000);
 END $$;
 
+CREATE FUNCTION alkstore._shared_name(queue text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$
+  SELECT CASE WHEN substr(queue, strpos(queue, '/tenant=')) <> '/tenant=__alkstore_notices'
+    THEN '__alkstore_shared_' || split_part(queue, '/tenant=', 1) END
+$$;
+
 CREATE FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2926,12 +3303,19 @@ CREATE FUNCTION alkstore._store_limit(queue text, concurrency bigint, rate bigin
     LANGUAGE plpgsql
     AS $$
 DECLARE
+  base text := CASE WHEN starts_with(queue, '__alkstore_shared_') THEN substr(queue, 19) END;  -- of a shared limit
   claims bigint[] := '{}'::bigint[];
   tick bigint := 0::bigint;
 BEGIN
   IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
     claims := ARRAY(
-      SELECT j.id FROM alkstore._job j WHERE j.queue = _store_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+      SELECT j.id FROM alkstore._job j WHERE j.queue = coalesce(base, _store_limit.queue) AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    IF base IS NOT NULL THEN
+      claims := claims || ARRAY(
+        SELECT j.id FROM alkstore._job j
+        WHERE j.queue >= base || '/tenant=' AND j.queue < base || '/tenant>' AND j.queue <> base || '/tenant=__alkstore_notices'
+          AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+    END IF;
     UPDATE alkstore._job j SET slot = true
     WHERE j.id = ANY (ARRAY(
       SELECT o.id FROM alkstore._job o WHERE o.id = ANY (claims) AND o.slot IS NULL FOR NO KEY UPDATE SKIP LOCKED));
@@ -2941,7 +3325,9 @@ BEGIN
   ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
     tick := (date_part('epoch', alkstore._now())::bigint + 1) * rate;
   END IF;
-  IF concurrency IS NULL AND rate IS NULL THEN
+  IF concurrency IS NULL AND rate IS NULL  -- a queue with a shared limit keeps its row
+    AND NOT EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || _store_limit.queue)
+  THEN
     DELETE FROM alkstore._queue_limit l WHERE l.queue = _store_limit.queue;
   ELSE
     INSERT INTO alkstore._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held, inherited)
@@ -3016,19 +3402,38 @@ CREATE FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired bigint
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
+  marks jsonb := coalesce(nullif(current_setting('alkstore._sweep_marks', true), ''), '{}')::jsonb;
+  prefix text := queue || '/tenant=';
+  mark text := prefix || coalesce(marks ->> queue, '');
+  first text;
+  bound text;
+  size bigint := 32::bigint;  -- doubles, because every page may pass the same dead index entries
+  names text[];
   name text;
 BEGIN
   n := alkstore._check_option('n', n, 1);
   queue := alkstore._pin_shard(queue);
   SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_queue(queue, n, n, moment) s;
-  IF queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
+  IF n IN (expired, pruned) OR queue <> alkstore._base_queue(queue) THEN  -- a tenant has no tenants
     RETURN;
   END IF;
-  FOREACH name IN ARRAY alkstore._unswept_tenants(queue, moment) LOOP
-    EXIT WHEN least(expired, pruned) = n;
-    SELECT _sweep_expired.expired + s.expired, _sweep_expired.pruned + s.pruned INTO expired, pruned
-    FROM alkstore._sweep_queue(name, n - expired, n - pruned, moment) s;
+  FOR first, bound IN VALUES (mark, queue || '/tenant>'), (prefix, mark) LOOP
+    WHILE first <> bound LOOP
+      SELECT p.names, coalesce(p.rest, bound) INTO names, first FROM alkstore._unswept_page(first, bound, size, moment) p;
+      size := 2 * size;
+      FOREACH name IN ARRAY names LOOP
+        SELECT _sweep_expired.expired + s.expired, _sweep_expired.pruned + s.pruned INTO expired, pruned
+        FROM alkstore._sweep_queue(name, n - expired, n - pruned, moment) s;
+        IF n IN (expired, pruned) THEN
+          PERFORM set_config('alkstore._sweep_marks', (marks || jsonb_build_object(queue, substr(name, length(prefix) + 1)))::text, false);
+          RETURN;
+        END IF;
+      END LOOP;
+    END LOOP;
   END LOOP;
+  IF marks ->> queue IS NOT NULL THEN
+    PERFORM set_config('alkstore._sweep_marks', (marks - queue)::text, false);
+  END IF;
   PERFORM alkstore._prune_inherited_limits(queue, moment);
 END $$;
 
@@ -3101,6 +3506,12 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._take_turn(queue text, may_wait boolean) RETURNS boolean
+    LANGUAGE sql
+    AS $$
+  SELECT CASE WHEN pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN true WHEN may_wait THEN alkstore._wait_for_turn(queue) ELSE false END
+$$;
+
 CREATE FUNCTION alkstore._tally_children(parent bigint, first_child bigint, children bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -3116,6 +3527,21 @@ BEGIN
   END IF;
   INSERT INTO alkstore._batch_tally AS t (parent_id, first_id, added) VALUES (parent, first_child, children)
   ON CONFLICT ON CONSTRAINT _batch_tally_pkey DO UPDATE SET added = t.added + excluded.added;
+END $$;
+
+CREATE FUNCTION alkstore._task_name(payload json) RETURNS text
+    LANGUAGE plpgsql IMMUTABLE
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  enabled text := chr(92) || 'u';
+  disabled text := chr(92) || enabled;
+  task json;
+BEGIN
+  task := replace(replace(payload::text, repeat(chr(92), 2), enabled || '005c'), enabled, disabled)::json -> 'task';
+  RETURN CASE WHEN json_typeof(task) = 'string' THEN replace(task::text, disabled, enabled)::json #>> '{}' END;
+EXCEPTION WHEN data_exception OR program_limit_exceeded OR feature_not_supported THEN
+  RETURN NULL;
 END $$;
 
 CREATE FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) RETURNS SETOF alkstore.fired_schedule
@@ -3137,49 +3563,55 @@ BEGIN
   END IF;
 END $$;
 
-CREATE FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) RETURNS text[]
+CREATE FUNCTION alkstore._unswept_page(first text, bound text, size bigint, moment timestamp with time zone, OUT names text[], OUT rest text) RETURNS record
     LANGUAGE plpgsql STABLE
+    SET plan_cache_mode TO 'force_generic_plan'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
     SET jit TO 'off'
     AS $$
-DECLARE
-  first text := queue || '/tenant=';
-  bound text := queue || '/tenant>';
 BEGIN
-  RETURN ARRAY(
-    WITH RECURSIVE expiring (name, due) AS (
-      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
-       ORDER BY j.queue, j.expires_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
-        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
-        ORDER BY j.queue, j.expires_at LIMIT 1) f
-    ), dead (name, due) AS (
-      (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
-       ORDER BY d.queue, d.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM dead e, LATERAL (
-        SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
-        ORDER BY d.queue, d.prune_at LIMIT 1) f
-    ), history (name, due) AS (
-      (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
-       ORDER BY a.queue, a.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM history e, LATERAL (
-        SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
-        ORDER BY a.queue, a.prune_at LIMIT 1) f
-    ), batch (name, due) AS (
-      (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
-       ORDER BY b.queue, b.prune_at LIMIT 1)
-      UNION ALL
-      SELECT f.queue, f.prune_at FROM batch e, LATERAL (
-        SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
-        ORDER BY b.queue, b.prune_at LIMIT 1) f
-    )
-    SELECT DISTINCT t.name FROM (TABLE expiring UNION ALL TABLE dead UNION ALL TABLE history UNION ALL TABLE batch) t
-    WHERE t.due < moment ORDER BY 1);
+  WITH RECURSIVE expiring (name, due) AS (
+    (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue >= first AND j.queue < bound
+     ORDER BY j.queue, j.expires_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.expires_at FROM expiring e, LATERAL (
+      SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.expires_at IS NOT NULL AND j.queue > e.name AND j.queue < bound
+      ORDER BY j.queue, j.expires_at LIMIT 1) f
+  ), dead (name, due) AS (
+    (SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue >= first AND d.queue < bound
+     ORDER BY d.queue, d.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM dead e, LATERAL (
+      SELECT d.queue, d.prune_at FROM alkstore._dead_job d WHERE d.prune_at IS NOT NULL AND d.queue > e.name AND d.queue < bound
+      ORDER BY d.queue, d.prune_at LIMIT 1) f
+  ), history (name, due) AS (
+    (SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue >= first AND a.queue < bound
+     ORDER BY a.queue, a.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM history e, LATERAL (
+      SELECT a.queue, a.prune_at FROM alkstore._attempt a WHERE a.queue > e.name AND a.queue < bound
+      ORDER BY a.queue, a.prune_at LIMIT 1) f
+  ), batch (name, due) AS (
+    (SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue >= first AND b.queue < bound
+     ORDER BY b.queue, b.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM batch e, LATERAL (
+      SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
+      ORDER BY b.queue, b.prune_at LIMIT 1) f
+  )
+  SELECT coalesce(array_agg(p.name ORDER BY p.name) FILTER (WHERE p.due < moment), '{}'), CASE WHEN count(*) = size THEN max(p.name) || chr(1) END
+  INTO names, rest
+  FROM (
+    SELECT t.name, min(t.due) AS due
+    FROM (
+      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)) t
+    GROUP BY t.name ORDER BY t.name LIMIT size) p;
 END $$;
+
+CREATE FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) RETURNS text[]
+    LANGUAGE sql STABLE
+    AS $$ SELECT p.names FROM alkstore._unswept_page(queue || '/tenant=', queue || '/tenant>', NULL, moment) p $$;
 
 CREATE FUNCTION alkstore._wait_for_turn(queue text) RETURNS boolean
     LANGUAGE plpgsql
@@ -3221,6 +3653,22 @@ CREATE FUNCTION alkstore._wake(queue text) RETURNS text
     ELSE queue
   END
 $$;
+
+CREATE FUNCTION alkstore._wake_freed(queue text) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  base text;
+BEGIN
+  IF strpos(queue, '/tenant=') > 0 AND pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
+    SELECT alkstore._base_queue(_wake_freed.queue) INTO base
+    FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_wake_freed.queue) AND l.concurrency IS NOT NULL;
+    IF FOUND THEN
+      base := alkstore._wake(base);
+    END IF;
+  END IF;
+  RETURN alkstore._wake(queue);
+END $$;
 
 CREATE FUNCTION alkstore._wake_key(queue text) RETURNS bigint
     LANGUAGE sql IMMUTABLE
@@ -3379,7 +3827,7 @@ BEGIN
     )
     SELECT array_agg(d.id), bool_or(d.slot), array_agg(d.id) FILTER (WHERE d.tracked) INTO ended, had_slot, related FROM deleted d;
     IF had_slot THEN
-      queue := alkstore._wake(queue);
+      queue := alkstore._wake_freed(queue);
     END IF;
     IF related IS NOT NULL THEN
       PERFORM alkstore._end_tracked(related, 'done');
@@ -3438,6 +3886,9 @@ DECLARE
   first text := greatest(queue || '/tenant=' COLLATE "C", after || chr(1));
   bound text := queue || '/tenant>';
   paused text[] := '{}'::text[];
+  candidates text[];
+  doubtful text[];  -- the candidates whose first job has expired
+  expired text[] := '{}'::text[];  -- the candidates that have only expired jobs
 BEGIN
   queue := alkstore._check_public_name('queue', queue);
   n := alkstore._check_option('n', n, 1);
@@ -3450,34 +3901,42 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
-  RETURN QUERY
-  WITH RECURSIVE ready (name) AS (
-    (SELECT j.queue FROM alkstore._job j
-     WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-     ORDER BY j.queue LIMIT 1)
-    UNION ALL
-    SELECT f.queue FROM ready r, LATERAL (
-      SELECT j.queue FROM alkstore._job j
-      WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-      ORDER BY j.queue LIMIT 1) f
-  ), due (name, due_at) AS (
-    (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
-     ORDER BY j.queue, j.due_at LIMIT 1)
-    UNION ALL
-    SELECT f.queue, f.due_at FROM due d, LATERAL (
-      SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
-      ORDER BY j.queue, j.due_at LIMIT 1) f
-  )
-  (SELECT r.name FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
-  UNION
-  (SELECT d.name FROM due d
-   WHERE d.due_at <= moment AND d.name <> ALL (paused) AND (
-     SELECT true FROM alkstore._job j
-     WHERE j.queue = d.name AND NOT j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-     ORDER BY j.due_at LIMIT 1)
-   LIMIT n)
-  ORDER BY 1 LIMIT n;
+  LOOP
+    -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
+    WITH RECURSIVE ready (name, expires_at) AS (
+      (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment
+       ORDER BY j.queue LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.expires_at FROM ready r, LATERAL (
+        SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue > r.name AND j.queue < bound AND j.due_at <= moment
+        ORDER BY j.queue LIMIT 1) f
+    ), due (name, due_at) AS (
+      (SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound
+       ORDER BY j.queue, j.due_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.due_at FROM due d, LATERAL (
+        SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.name AND j.queue < bound
+        ORDER BY j.queue, j.due_at LIMIT 1) f
+    )
+    SELECT coalesce(array_agg(c.name ORDER BY c.name), '{}'), array_agg(c.name) FILTER (WHERE c.has_expired) INTO candidates, doubtful
+    FROM (
+      SELECT t.name, bool_and((t.expires_at < moment) IS TRUE) AS has_expired
+      FROM (
+        (SELECT r.name, r.expires_at FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
+        UNION ALL
+        (SELECT d.name, (SELECT j.expires_at FROM alkstore._job j WHERE j.queue = d.name AND NOT j.ready ORDER BY j.due_at LIMIT 1)
+         FROM due d WHERE d.due_at <= moment AND d.name <> ALL (paused) LIMIT n)) t
+      GROUP BY t.name ORDER BY t.name LIMIT n) c;
+    doubtful := ARRAY(SELECT d.name FROM unnest(doubtful) d (name) WHERE NOT alkstore._has_backlog(d.name, moment));
+    expired := expired || doubtful;
+    RETURN QUERY SELECT c.name FROM unnest(candidates) c (name) WHERE c.name NOT IN (SELECT unnest(doubtful));
+    EXIT WHEN doubtful = '{}' OR cardinality(candidates) IS DISTINCT FROM n;
+    first := candidates[n] || chr(1);  -- fill the rest of the page
+    n := cardinality(doubtful)::bigint;
+  END LOOP;
+  IF expired <> '{}' THEN
+    PERFORM alkstore._put_tenants_aside(expired, moment);
+  END IF;
 END $$;
 
 COMMENT ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint) IS 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
@@ -3534,8 +3993,16 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
       USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
   ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
-    RETURN false;
-  ELSIF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR parent.run_at > alkstore._now() THEN
+    -- A revived child can continue while its parent is still dead.
+    PERFORM FROM alkstore._batch b
+    WHERE b.job_id = add_children.job_id AND batch.queue = add_children.queue
+      AND (b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = add_children.job_id)) IS NOT TRUE
+    FOR KEY SHARE;
+    IF NOT FOUND OR NOT alkstore._has_live_child(job_id) THEN
+      RETURN false;
+    END IF;
+  END IF;
+  IF parent.serial_key IS NOT NULL OR parent.expires_at IS NOT NULL OR (batch.queue IS NULL AND parent.run_at > alkstore._now()) THEN
     RAISE EXCEPTION 'invalid_option: a parent cannot have a serial_key, an expiry or a delay'
       USING ERRCODE = 'AK003', HINT = 'Give these options to a child, or to a job that the parent enqueues.';
   ELSIF ids[1] <= job_id THEN
@@ -3598,9 +4065,9 @@ parent first, and create the batch in one transaction. A running child can add m
 - `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
   have no other parent.
 
-Returns true if the children were added, and false if the parent is missing or dead, or has been claimed. In that case
-nothing changes. A revived parent accepts children until its next claim. A parent cannot have a `serial_key`, an expiry
-or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
+Returns true if the children were added, and false if the parent is missing, has been claimed, or is dead and has no
+live child. In that case nothing changes. A revived parent accepts children until its next claim. A new parent cannot
+have a `serial_key`, an expiry or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
@@ -3845,7 +4312,7 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
 are skipped. A job that must run `alone` is always returned by itself. A queue''s limits can reduce the number of
-jobs; see `set_limit`.
+jobs; see `set_limit` and `set_shared_limit`.
 
 Errors: AK001 invalid_name.
 
@@ -4032,6 +4499,86 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 Example:
   SELECT alkstore.enqueue_batch(''emails'', ''[{"to": 7}, {"to": 8}]'');';
 
+CREATE FUNCTION alkstore.erase_tenant(tenant text, n bigint DEFAULT 1000, OUT deleted bigint, OUT done boolean) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  suffix text;
+  scan record;
+  width bigint;
+  passed bigint;
+  edge bigint;  -- the last ID of the window, or NULL in the last window
+  last_id bigint;
+  schedules text[];
+  has_schedule boolean := false;
+  jobs record;
+  settings record;
+BEGIN
+  tenant := alkstore._pin_shard(alkstore._check_public_name('tenant', tenant));
+  n := coalesce(alkstore._check_option('n', n, 1), 1000);
+  deleted := 0::bigint;
+  done := false;
+  scan := alkstore._resume_scan(tenant, -1);
+  IF scan.is_busy THEN
+    RETURN;
+  END IF;
+  suffix := '/tenant=' || tenant;
+  width := 20 * greatest(n, 100);
+  passed := coalesce(scan.passed, -9223372036854775807);
+  edge := least(
+    (SELECT j.id FROM alkstore._job j WHERE j.id > passed ORDER BY j.id OFFSET width LIMIT 1),
+    (SELECT d.id FROM alkstore._dead_job d WHERE d.id > passed ORDER BY d.id OFFSET width LIMIT 1),
+    (SELECT a.job_id FROM alkstore._attempt a WHERE a.job_id > passed ORDER BY a.job_id OFFSET width LIMIT 1),
+    (SELECT b.job_id FROM alkstore._ended_batch b WHERE b.job_id > passed ORDER BY b.job_id OFFSET width LIMIT 1),
+    (SELECT c.job_id FROM alkstore._child c WHERE c.job_id > passed ORDER BY c.job_id OFFSET width LIMIT 1));
+  last_id := coalesce(edge, 9223372036854775807);
+
+  IF scan.passed IS NULL OR edge IS NULL THEN
+    schedules := ARRAY(SELECT s.name FROM alkstore._schedule s WHERE alkstore._is_of_tenant(s.queue, suffix) LIMIT n FOR UPDATE SKIP LOCKED);
+    deleted := (SELECT count(*) FROM unnest(schedules) s (name) WHERE alkstore.unschedule(s.name));
+    has_schedule := EXISTS (SELECT FROM alkstore._schedule s WHERE alkstore._is_of_tenant(s.queue, suffix));
+  END IF;
+  -- A locked schedule may be enqueuing a job, whose ID the scan must not pass.
+  IF deleted < n AND NOT has_schedule THEN
+    jobs := alkstore._erase_window(suffix, passed, last_id, n - deleted, width);
+    deleted := deleted + jobs.deleted;
+    last_id := coalesce(jobs.remaining - 1, last_id);
+    IF alkstore._anonymize_children(suffix, passed, last_id) THEN
+      IF edge IS NOT NULL THEN
+        scan.passed := last_id;
+      ELSIF jobs.remaining IS NULL AND deleted < n THEN
+        settings := alkstore._erase_settings(suffix, n - deleted, width);
+        deleted := deleted + settings.deleted;
+        done := settings.done;
+      END IF;
+    END IF;
+  END IF;
+  IF scan.passed IS NOT NULL AND NOT done THEN
+    INSERT INTO alkstore._deletion_scan VALUES (tenant, -1, NULL, scan.passed, alkstore._now());
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.erase_tenant(tenant text, n bigint, OUT deleted bigint, OUT done boolean) IS 'Deletes the schedules, live and dead jobs, history, limits, settings and pauses of `tenant` in every queue, and the
+notices about its jobs. Repeat the call, in a new transaction each time, until `done` is true. It records no history
+and sends no notices. A running handler is not interrupted, but its claim becomes invalid.
+
+- `tenant`: the text after `/tenant=` in the names of its queues.
+- `n`: the maximum number of records to delete in this call. Default: 1000.
+
+Returns the number of records that this call deleted as `deleted`. It can be 0 before the erasure is `done`, because a
+call reads a limited number of jobs and skips those that other transactions have locked.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.erase_tenant(''acme'');';
+
 CREATE FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4118,7 +4665,7 @@ BEGIN
   END IF;
   SELECT * INTO receipt FROM alkstore._receipt r
   WHERE r.instance = find_claims.instance AND r.queue = find_claims.queue AND r.request = find_claims.request;
-  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = find_claims.queue);
+  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue IN (find_claims.queue, alkstore._shared_name(find_claims.queue)));
   RETURN QUERY
   SELECT
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at,
@@ -4403,7 +4950,7 @@ final counts remain for `keep_s` after the parent is acked or cancelled; see `se
 - `ended_at`: when the parent was acked or cancelled, or NULL.
 
 Example:
-  SELECT job_id, state, succeeded, total FROM alkstore.batches WHERE queue = ''emails'';';
+  SELECT job_id, state, succeeded, total FROM alkstore.batches WHERE job_id = 1;';
 
 CREATE FUNCTION alkstore.get_batch(queue text, job_id bigint) RETURNS SETOF alkstore.batches
     LANGUAGE sql SECURITY DEFINER
@@ -4529,9 +5076,10 @@ CREATE VIEW alkstore.dead_jobs AS
 
 COMMENT ON VIEW alkstore.dead_jobs IS 'Lists the dead-letter queue: the jobs that will not run again unless you retry them with `revive`. Use `discard` to
 delete them. The view has the same columns as `jobs`; `last_error` and `died_at` show why and when each job died.
+`queue` is the full name, so use `dead_job_details` to select a queue together with its tenants.
 
 Example:
-  SELECT job_id, last_error, died_at FROM alkstore.dead_jobs WHERE queue = ''emails'';';
+  SELECT queue, job_id, last_error FROM alkstore.dead_jobs ORDER BY died_at DESC LIMIT 10;';
 
 CREATE VIEW alkstore.jobs AS
  SELECT id AS job_id,
@@ -4612,6 +5160,7 @@ UNION ALL
    FROM alkstore.dead_jobs;
 
 COMMENT ON VIEW alkstore.jobs IS 'Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+`queue` is the full name, so use `live_job_details` to select a queue together with its tenants.
 
 - `job_id`, `queue`, `payload`: the job''s ID, queue name and JSON.
 - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
@@ -4628,7 +5177,7 @@ COMMENT ON VIEW alkstore.jobs IS 'Lists every pending, processing and dead job. 
 - `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
 
 Example:
-  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE queue = ''emails'' AND job_id = 1;';
+  SELECT condition, attempts, retry_error FROM alkstore.jobs WHERE job_id = 1;';
 
 CREATE FUNCTION alkstore.get_job(queue text, job_id bigint) RETURNS SETOF alkstore.jobs
     LANGUAGE sql SECURITY DEFINER
@@ -4672,9 +5221,9 @@ CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_operator.role); SELECT alkstore._grant(grant_operator.role, 'operator') $$;
 
 COMMENT ON FUNCTION alkstore.grant_operator(role text) IS 'Gives `role` the privileges of a producer, worker, scheduler and viewer. It also grants `cancel`, `cancel_batch`,
-`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_history`, `set_dead_notice`,
-`unsubscribe`, `set_payload_limit`, `notify_default` and `set_notify_default`. Only the owner of the schema can call
-this function.
+`outbox_cancel`, `reschedule`, `revive`, `discard`, `pause`, `resume`, `set_limit`, `set_shared_limit`, `set_history`,
+`set_dead_notice`, `erase_tenant`, `purge_history`, `unsubscribe`, `set_payload_limit`, `notify_default` and
+`set_notify_default`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
@@ -4726,7 +5275,7 @@ COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to proces
 `outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
-`queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
+`shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -4887,8 +5436,10 @@ BEGIN
   IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  SELECT * INTO l FROM alkstore._current_limits c WHERE c.queue = next_due.queue;
-  RETURN CASE WHEN FOUND THEN greatest(due, alkstore._opens_at(l)) ELSE due END;
+  FOR l IN SELECT * FROM alkstore._current_limits c WHERE c.queue IN (next_due.queue, alkstore._shared_name(next_due.queue)) LOOP
+    due := greatest(due, alkstore._opens_at(l));
+  END LOOP;
+  RETURN due;
 END $$;
 
 COMMENT ON FUNCTION alkstore.next_due(queue text) IS 'Returns the earliest time at which a claim on `queue` would find a job. A worker can use it to decide how long to
@@ -5179,6 +5730,96 @@ Errors: AK001 invalid_name, AK002 invalid_payload.
 
 Example:
   SELECT alkstore.publish_batch(''orders'', ''[{"id": 7}, {"id": 8}]'');';
+
+CREATE FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint DEFAULT 1000, OUT deleted bigint, OUT done boolean) RETURNS record
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET enable_sort TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  scan record;
+  cutoff timestamptz;
+  width bigint;
+  at_queue text;
+  passed timestamptz;
+  bound text;
+  seen record;
+  purged bigint;
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  IF older_than_s IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: older_than_s is required' USING ERRCODE = 'AK003', HINT = 'To delete all history, pass 0.';
+  END IF;
+  older_than_s := alkstore._check_option('older_than_s', older_than_s, 0);
+  n := coalesce(alkstore._check_option('n', n, 1), 1000);
+  deleted := 0::bigint;
+  done := false;
+  scan := alkstore._resume_scan(queue, older_than_s);
+  IF scan.is_busy THEN
+    RETURN;
+  END IF;
+  cutoff := CASE older_than_s WHEN 0 THEN 'infinity' ELSE alkstore._now() - make_interval(secs => older_than_s) END;
+  width := 20 * greatest(n, 100);
+  at_queue := coalesce(scan.queue, queue);
+  passed := coalesce(to_timestamp(scan.passed), '-infinity');
+  -- The queue and its tenants are two ranges of names (tenants.sql).
+  LOOP
+    bound := queue || CASE at_queue WHEN queue THEN chr(1) ELSE '/tenant>' END;
+    SELECT count(*) FILTER (WHERE w.is_old) AS old,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS job_ids,
+      array_agg(w.attempt) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS attempts,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NULL) AS batches,
+      min(w.queue) FILTER (WHERE w.is_last) AS last_queue, min(w.prune_at) FILTER (WHERE w.is_last) AS last_prune_at
+    INTO seen
+    FROM (
+      SELECT * FROM (
+        SELECT h.*, h.ended_at <= cutoff AS is_old, row_number() OVER (ORDER BY h.queue, h.prune_at ROWS CURRENT ROW) = width AS is_last
+        FROM (
+          SELECT a.queue, a.prune_at, a.ended_at, a.job_id, a.attempt FROM alkstore._attempt a
+          UNION ALL
+          SELECT b.queue, b.prune_at, b.ended_at, b.job_id, NULL::bigint FROM alkstore._ended_batch b) h
+        WHERE (h.queue, h.prune_at) > (at_queue, passed) AND h.queue < bound
+        ORDER BY h.queue, h.prune_at
+        FETCH FIRST (width) ROWS WITH TIES) r
+      WHERE r.is_old OR r.is_last
+      LIMIT n + 100) w;  -- the spare candidates take the place of locked records
+    purged := alkstore._delete_attempts(seen.job_ids, seen.attempts, n - deleted);
+    purged := purged + alkstore._delete_ended_batches(seen.batches, n - deleted - purged);
+    deleted := deleted + purged;
+    EXIT WHEN deleted = n OR purged < seen.old;
+    IF seen.last_queue IS NOT NULL THEN
+      scan.queue := seen.last_queue;
+      scan.passed := date_part('epoch', seen.last_prune_at)::bigint;
+      EXIT;
+    ELSIF strpos(at_queue, '/tenant=') > 0 OR starts_with(queue, '__alkstore_') THEN
+      done := true;
+      RETURN;
+    END IF;
+    at_queue := queue || '/tenant=';
+    passed := '-infinity'::timestamptz;
+  END LOOP;
+  IF scan.passed IS NOT NULL THEN
+    INSERT INTO alkstore._deletion_scan VALUES (purge_history.queue, purge_history.older_than_s, scan.queue, scan.passed, alkstore._now());
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint, OUT deleted bigint, OUT done boolean) IS 'Deletes the recorded attempts and finished batches of `queue` and its tenants, whatever period they were written with.
+Repeat the call, in a new transaction each time, until `done` is true. Live and dead jobs are not affected.
+
+- `older_than_s`: delete the records that ended at least this many seconds ago. 0 deletes all of them.
+- `n`: the maximum number of records to delete in this call. Default: 1000.
+
+Returns the number of records that this call deleted as `deleted`. It can be 0 before the purge is `done`, because a
+call reads a limited number of records and skips those that other transactions have locked.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.purge_history(''emails'', 86400);';
 
 CREATE FUNCTION alkstore.read_stream(stream text, consumer text DEFAULT NULL::text, n bigint DEFAULT 100, after bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.stream_event
     LANGUAGE plpgsql SECURITY DEFINER
@@ -5752,18 +6393,10 @@ DECLARE
   old alkstore._queue_limit%ROWTYPE;
 BEGIN
   queue := alkstore._check_name('queue', queue);
-  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
-  IF concurrency NOT BETWEEN 1 AND 1000 THEN
-    RAISE EXCEPTION 'invalid_option: concurrency must be a whole number from 1 to 1000'
-      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', concurrency);
-  ELSIF rate NOT BETWEEN 1 AND 1000000 THEN
-    RAISE EXCEPTION 'invalid_option: rate must be a whole number from 1 to 1000000'
-      USING ERRCODE = 'AK003', HINT = format('The value is %s. To remove the limit, pass NULL. To stop all claims, pause the queue.', rate);
-  ELSIF per_s IS NOT NULL AND rate IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: per_s requires a rate'
-      USING ERRCODE = 'AK003', HINT = 'The queue is limited to rate jobs in per_s seconds.';
+  IF starts_with(queue, '__alkstore_shared_') THEN
+    queue := alkstore._refuse_name('queue', queue);
   END IF;
-  per_s := alkstore._check_option('per_s', coalesce(per_s, 1), 1);
+  per_s := alkstore._check_limit(concurrency, rate, per_s);
 
   -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
   FOR is_locked IN 0..1 LOOP
@@ -5944,6 +6577,59 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 i
 Example:
   SELECT alkstore.set_schedule(''invoices'', ''monthly'', ''billing'', ''{}'', ''{2030-01-01 06:00Z, 2030-02-01 06:00Z}'');';
 
+CREATE FUNCTION alkstore.set_shared_limit(queue text, concurrency bigint DEFAULT NULL::bigint, rate bigint DEFAULT NULL::bigint, per_s bigint DEFAULT NULL::bigint) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  name text := alkstore._shared_name(queue);
+  old alkstore._queue_limit%ROWTYPE;
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  IF starts_with(queue, '__alkstore_shared_') THEN
+    queue := alkstore._refuse_name('queue', queue);
+  ELSIF strpos(queue, '/tenant=') > 0 THEN
+    RAISE EXCEPTION 'invalid_option: a shared limit requires a base queue, without /tenant= in its name'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L. To limit one tenant or each tenant, use set_limit.', queue);
+  END IF;
+  per_s := alkstore._check_limit(concurrency, rate, per_s);
+
+  FOR is_locked IN 0..1 LOOP  -- as in set_limit
+    SELECT * INTO old FROM alkstore._queue_limit l WHERE l.queue = name;
+    IF (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) THEN
+      RETURN false;
+    END IF;
+    PERFORM pg_advisory_xact_lock(alkstore._limit_key(set_shared_limit.queue)) WHERE is_locked = 0;
+  END LOOP;
+  queue := alkstore._pin_shard(queue);
+  PERFORM alkstore._store_limit(name, concurrency, rate, per_s, false, old);
+  -- The update makes a set_limit with an older snapshot fail with 40001. That call would decide wrongly whether to keep the row.
+  INSERT INTO alkstore._queue_limit AS l (queue, per_s, next_tick, held) VALUES (set_shared_limit.queue, 1, 0, '{}')
+  ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET per_s = l.per_s;
+  IF concurrency IS NULL AND rate IS NULL THEN
+    DELETE FROM alkstore._queue_limit l WHERE l.queue = set_shared_limit.queue AND l.concurrency IS NULL AND l.rate IS NULL;
+  END IF;
+  queue := alkstore._wake(queue);
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_shared_limit(queue text, concurrency bigint, rate bigint, per_s bigint) IS 'Replaces the limits that a queue shares with all its tenants, except the tenant for
+notices. A claim must pass both these limits and those of `set_limit`. NULL (the default) means no limit, so a
+call with only `queue` removes both.
+
+- `queue`: the name of a base queue.
+- `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+- `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+- `per_s`: the period of `rate`, in seconds. Default: 1.
+
+Returns true if the call changed the limits, and false if the queue already had them.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_shared_limit(''emails'', rate => 100, per_s => 60);';
+
 CREATE FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[] DEFAULT NULL::text[], errors text[] DEFAULT NULL::text[], delays_s bigint[] DEFAULT NULL::bigint[]) RETURNS SETOF alkstore.settled_job
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -6020,7 +6706,7 @@ BEGIN
       DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
     END IF;
     IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
-      queue := alkstore._wake(queue);
+      queue := CASE WHEN ending.has_slot THEN alkstore._wake_freed(queue) ELSE alkstore._wake(queue) END;
     END IF;
   END IF;
 
@@ -6368,6 +7054,14 @@ CREATE VIEW alkstore._current_limits AS
            FROM alkstore._queue_limit p
           WHERE (queue = (split_part(queue, '/tenant='::text, 1) || '/tenant='::text))));
 
+CREATE TABLE alkstore._deletion_scan (
+    name text NOT NULL COLLATE pg_catalog."C",
+    older_than_s bigint NOT NULL,
+    queue text COLLATE pg_catalog."C",
+    passed bigint NOT NULL,
+    saved_at timestamp with time zone NOT NULL
+);
+
 CREATE VIEW alkstore._doctor_batches AS
  SELECT 'notice'::text AS severity,
     'long batch'::text AS finding,
@@ -6482,6 +7176,22 @@ CREATE VIEW alkstore._doctor_history AS
                   WHERE (queue > o_1.queue)
                   ORDER BY queue, prune_at
                  LIMIT 1) n
+        ), oldest_batch(queue, prune_at) AS (
+        ( SELECT queue,
+            prune_at
+           FROM alkstore._ended_batch e
+          ORDER BY queue, prune_at
+         LIMIT 1)
+        UNION ALL
+         SELECT queue,
+            prune_at
+           FROM oldest_batch o_1,
+            LATERAL ( SELECT queue,
+                    prune_at
+                   FROM alkstore._ended_batch e
+                  WHERE (queue > o_1.queue)
+                  ORDER BY queue, prune_at
+                 LIMIT 1) n
         )
  SELECT 'warning'::text AS severity,
     'unpruned history'::text AS finding,
@@ -6495,7 +7205,13 @@ CREATE VIEW alkstore._doctor_history AS
         END || '  -- then sweep the queue regularly'::text) AS remedy
    FROM ( SELECT split_part(o_1.queue, '/tenant='::text, 1) AS queue,
             min(o_1.prune_at) AS prune_at
-           FROM oldest o_1
+           FROM ( SELECT oldest.queue,
+                    oldest.prune_at
+                   FROM oldest
+                UNION ALL
+                 SELECT oldest_batch.queue,
+                    oldest_batch.prune_at
+                   FROM oldest_batch) o_1
           GROUP BY (split_part(o_1.queue, '/tenant='::text, 1))) o,
     ( SELECT alkstore._now() AS now) clock
   WHERE (prune_at < (clock.now - '00:10:00'::interval));
@@ -6503,7 +7219,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_jobs","doctor","job_history","jobs","limit_usage","limits","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_alone","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notify","_notify_if_always","_now","_open_batch","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_record_admitted","_record_attempts","_record_batches","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_tally_children","_trigger","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_history","get_job","get_parent","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_delete_attempts","_delete_ended_batches","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_history","get_job","get_parent","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -6938,6 +7654,7 @@ CREATE VIEW alkstore.limit_usage AS
                    FROM alkstore._paused_queue p)) OR (split_part(queue, '/tenant='::text, 1) IN ( SELECT queue
                    FROM alkstore._paused_queue p))) AS is_paused
            FROM alkstore._current_limits q
+          WHERE ((COALESCE(concurrency, rate) IS NOT NULL) AND (NOT starts_with(queue, '__alkstore_shared_'::text)))
          OFFSET 0) l,
     ( SELECT alkstore._now() AS now) clock,
     LATERAL ( SELECT
@@ -6979,7 +7696,7 @@ CREATE VIEW alkstore.limits AS
             ELSE NULL::bigint
         END AS per_s
    FROM alkstore._queue_limit l
-  WHERE (NOT inherited);
+  WHERE ((NOT inherited) AND (COALESCE(concurrency, rate) IS NOT NULL) AND (NOT starts_with(queue, '__alkstore_shared_'::text)));
 
 COMMENT ON VIEW alkstore.limits IS 'Lists the queues that have a limit; see `set_limit`.
 
@@ -7014,7 +7731,7 @@ CREATE VIEW alkstore.queue_stats AS
 
 COMMENT ON VIEW alkstore.queue_stats IS 'Counts the jobs of each queue that has jobs or is paused.
 
-- `queue`: the queue name.
+- `queue`: the queue name. Each tenant has a row of its own, and `queue_totals` adds them up.
 - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
   in `jobs`. Each job is counted once.
 - `oldest_ready_at`: the earliest `run_at` of the ready jobs.
@@ -7023,16 +7740,128 @@ COMMENT ON VIEW alkstore.queue_stats IS 'Counts the jobs of each queue that has 
 Example:
   SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
 
+CREATE VIEW alkstore.queue_totals AS
+ SELECT base AS queue,
+    (sum(ready))::bigint AS ready,
+    (sum(delayed))::bigint AS delayed,
+    (sum(processing))::bigint AS processing,
+    (sum(lapsed))::bigint AS lapsed,
+    (sum(expired))::bigint AS expired,
+    (sum(dead))::bigint AS dead,
+    min(oldest_ready_at) AS oldest_ready_at,
+    (sum(waiting))::bigint AS waiting,
+    bool_or((paused AND (queue = base))) AS paused,
+    count(*) FILTER (WHERE (queue <> base)) AS tenants
+   FROM ( SELECT queue,
+            ready,
+            delayed,
+            processing,
+            lapsed,
+            expired,
+            dead,
+            oldest_ready_at,
+            waiting,
+            paused,
+            split_part(queue, '/tenant='::text, 1) AS base
+           FROM alkstore.queue_stats q) s
+  GROUP BY base;
+
+COMMENT ON VIEW alkstore.queue_totals IS 'Counts the jobs of each queue together with those of its tenants.
+
+- `queue`: the name of the base queue.
+- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`: the same as in
+  `queue_stats`, for the queue and all its tenants.
+- `paused`: true if the base queue is paused, otherwise false.
+- `tenants`: the number of tenants that have jobs or are paused.
+
+Example:
+  SELECT queue, tenants, ready FROM alkstore.queue_totals;';
+
+CREATE VIEW alkstore.shared_limits AS
+ SELECT base AS queue,
+    concurrency,
+    rate,
+        CASE
+            WHEN (rate IS NOT NULL) THEN per_s
+            ELSE NULL::bigint
+        END AS per_s,
+    slots_in_use,
+        CASE
+            WHEN ((base = ANY (left_out)) OR (((slots_in_use >= concurrency) OR ((GREATEST(reopens_at, ((next_tick / rate) - 1)))::double precision >= date_part('epoch'::text, clock.now))) IS NOT TRUE)) THEN NULL::text
+            WHEN COALESCE(( SELECT true
+               FROM alkstore._job j
+              WHERE ((queue = base) AND ready AND (due_at <= clock.now) AND COALESCE((expires_at >= clock.now), true))
+              ORDER BY queue, (- priority), run_at, id
+             LIMIT 1), ( SELECT true
+               FROM alkstore._job j
+              WHERE ((queue = base) AND (NOT ready) AND (due_at <= clock.now) AND COALESCE((expires_at >= clock.now), true))
+              ORDER BY queue, due_at
+             LIMIT 1), ( SELECT true
+               FROM alkstore._job j
+              WHERE ((queue >= (base || '/tenant='::text)) AND (queue < (base || '/tenant>'::text)) AND (queue <> ALL (left_out)) AND ready AND (due_at <= clock.now) AND COALESCE((expires_at >= clock.now), true))
+              ORDER BY queue, (- priority), run_at, id
+             LIMIT 1), ( SELECT true
+               FROM alkstore._job j
+              WHERE ((queue >= (base || '/tenant='::text)) AND (queue < (base || '/tenant>'::text)) AND (queue <> ALL (left_out)) AND (NOT ready) AND (due_at <= clock.now) AND COALESCE((expires_at >= clock.now), true))
+              ORDER BY queue, due_at
+             LIMIT 1)) THEN
+            CASE
+                WHEN (slots_in_use >= concurrency) THEN 'concurrency'::text
+                ELSE 'rate'::text
+            END
+            ELSE NULL::text
+        END AS held_by
+   FROM ( SELECT base,
+            concurrency,
+            rate,
+            per_s,
+            next_tick,
+            held,
+            reopens_at,
+            ((base || '/tenant=__alkstore_notices'::text) || ARRAY( SELECT queue
+                   FROM alkstore._paused_queue p
+                  WHERE ((queue >= base) AND (queue < (base || '/tenant>'::text))))) AS left_out
+           FROM ( SELECT substr(queue, 19) AS base,
+                    concurrency,
+                    rate,
+                    per_s,
+                    next_tick,
+                    held,
+                    reopens_at
+                   FROM alkstore._queue_limit s
+                  WHERE ((queue > '__alkstore_shared_'::text) AND (queue < '__alkstore_shared`'::text))) q
+         OFFSET 0) l,
+    ( SELECT alkstore._now() AS now) clock,
+    LATERAL ( SELECT
+                CASE
+                    WHEN (concurrency IS NOT NULL) THEN ( SELECT count(*) AS count
+                       FROM alkstore._job j
+                      WHERE ((id = ANY (held)) AND (claim_expires_at >= clock.now) AND (slot IS NOT FALSE)))
+                    ELSE NULL::bigint
+                END AS slots_in_use
+         OFFSET 0) u;
+
+COMMENT ON VIEW alkstore.shared_limits IS 'Lists the limits that queues share with their tenants; see `set_shared_limit`.
+
+- `queue`: the name of the base queue.
+- `concurrency`: the maximum number of valid claims at one time, or NULL.
+- `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+- `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+- `held_by`: `concurrency`, `rate` or NULL, as in `limit_usage`. The backlog can be that of any tenant.
+
+Example:
+  SELECT queue, concurrency, slots_in_use, held_by FROM alkstore.shared_limits;';
+
 CREATE VIEW alkstore._held_queues AS
  WITH staff AS (
-         SELECT w_1.queue,
-            sum(GREATEST((w_1.idle + (w_1.busy)::numeric), (0)::numeric)) AS handlers,
-            sum(GREATEST(w_1.idle, (0)::numeric)) AS idle
-           FROM ( SELECT w_2.queue,
-                    w_2.busy,
-                    ((w_2.handlers)::numeric - sum(w_2.busy) OVER (PARTITION BY w_2.worker_id)) AS idle
-                   FROM alkstore.workers w_2) w_1
-          GROUP BY w_1.queue
+         SELECT queue,
+            sum(GREATEST((idle + (busy)::numeric), (0)::numeric)) AS handlers,
+            sum(GREATEST(idle, (0)::numeric)) AS idle
+           FROM ( SELECT w_1.queue,
+                    w_1.busy,
+                    ((w_1.handlers)::numeric - sum(w_1.busy) OVER (PARTITION BY w_1.worker_id)) AS idle
+                   FROM alkstore.workers w_1) w
+          GROUP BY queue
         ), checked_in AS MATERIALIZED (
          SELECT DISTINCT split_part(queue, '/tenant='::text, 1) AS split_part
            FROM alkstore.activity a
@@ -7040,7 +7869,8 @@ CREATE VIEW alkstore._held_queues AS
  SELECT queue,
     concurrency,
     rate,
-    per_s
+    per_s,
+    false AS shared
    FROM (((( SELECT u_1.queue,
             u_1.slots_in_use,
             u_1.has_backlog,
@@ -7059,7 +7889,21 @@ CREATE VIEW alkstore._held_queues AS
   WHERE ((held_by = 'concurrency'::text) OR (handlers >= (concurrency)::numeric) OR ((idle + (slots_in_use)::numeric) >= (concurrency)::numeric) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (queue IS NOT NULL) OR (NOT (base IN ( SELECT checked_in.split_part
            FROM checked_in))) OR (queue IN ( SELECT queue
            FROM alkstore.queue_stats s
-          WHERE (processing > 0))))));
+          WHERE (processing > 0))))))
+UNION ALL
+ SELECT queue,
+    concurrency,
+    rate,
+    per_s,
+    true AS shared
+   FROM (alkstore.shared_limits l
+     LEFT JOIN staff w ON ((queue = queue)))
+  WHERE ((held_by = 'concurrency'::text) OR ((held_by = 'rate'::text) AND ((queue IS NOT NULL) OR (NOT (queue IN ( SELECT checked_in.split_part
+           FROM checked_in))) OR (queue IN ( SELECT queue
+           FROM alkstore.queue_totals t
+          WHERE (processing > 0))))) OR ((handlers >= (concurrency)::numeric) AND (queue IN ( SELECT queue
+           FROM alkstore.queue_totals t
+          WHERE ((ready > 0) AND (NOT paused))))));
 
 CREATE VIEW alkstore._jobs_by_error AS
  SELECT queue,
@@ -7130,8 +7974,15 @@ CREATE VIEW alkstore._doctor_queues AS
          SELECT _held_queues.queue,
             _held_queues.concurrency,
             _held_queues.rate,
-            _held_queues.per_s
+            _held_queues.per_s,
+            _held_queues.shared
            FROM alkstore._held_queues
+        ), sharing AS (
+         SELECT queue
+           FROM work w
+          WHERE ((base IN ( SELECT queue
+                   FROM held h
+                  WHERE shared)) AND (queue <> (base || '/tenant=__alkstore_notices'::text)))
         ), backlog AS (
          SELECT queue,
             base,
@@ -7142,6 +7993,8 @@ CREATE VIEW alkstore._doctor_queues AS
                        FROM alkstore._paused_queue p)) THEN 'paused'::text
                     WHEN (queue IN ( SELECT queue
                        FROM alkstore._paused_queue p)) THEN 'paused tenant'::text
+                    WHEN (queue IN ( SELECT sharing.queue
+                       FROM sharing)) THEN 'held by limit shared'::text
                     WHEN (queue IN ( SELECT queue
                        FROM held h)) THEN 'held by limit'::text
                     WHEN ((base IN ( SELECT base
@@ -7158,7 +8011,9 @@ CREATE VIEW alkstore._doctor_queues AS
             since,
             (now - since) AS waits,
             has_tenants,
-            replace(state, ' tenant'::text, ''::text) AS finding,
+            claimable,
+            (state = 'held by limit shared'::text) AS shared,
+            replace(replace(state, ' tenant'::text, ''::text), ' shared'::text, ''::text) AS finding,
             ((claimable ||
                 CASE claimable
                     WHEN 1 THEN ' job is'::text
@@ -7182,13 +8037,22 @@ CREATE VIEW alkstore._doctor_queues AS
             clock c
           WHERE (since < (now - '00:01:00'::interval))
           ORDER BY base, state, since, queue
+        ), flood AS (
+         SELECT queue,
+            base,
+            since,
+            claimable,
+            claimable AS total
+           FROM (behind b
+             JOIN backlog t ON (((base = queue) AND (state = finding)))),
+            clock c
+          WHERE ((finding = 'falls behind'::text) AND ((queue <> base) AND (queue <> (base || '/tenant=__alkstore_notices'::text))) AND (claimable >= GREATEST((100)::numeric, (0.75 * claimable))) AND (since < (now - '00:05:00'::interval)))
         ), errors AS (
          SELECT split_part(queue, '/tenant='::text, 1) AS queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
             ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line,
             count(*) AS jobs,
-            max(id) AS job_id,
-            bool_or((strpos(queue, '/tenant='::text) > 0)) AS has_tenants
+            max(id) AS job_id
            FROM alkstore._dead_job d,
             clock c
           GROUP BY (split_part(queue, '/tenant='::text, 1)), (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
@@ -7197,8 +8061,7 @@ CREATE VIEW alkstore._doctor_queues AS
             is_over,
             min("left"(line, 100)) AS error,
             max("left"(line, 100)) AS other_error,
-            sum(jobs) AS jobs,
-            bool_or(has_tenants) AS has_tenants
+            sum(jobs) AS jobs
            FROM (errors e
              JOIN alkstore._jobs_by_error g ON ((job_id = job_id)))
           GROUP BY queue, is_over, error_group
@@ -7230,13 +8093,32 @@ UNION ALL
             ELSE ''::text
         END) AS remedy
    FROM behind b
-  WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval))
+  WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval) AND (NOT (queue IN ( SELECT base
+           FROM flood f))))
+UNION ALL
+ SELECT 'warning'::text AS severity,
+    'flooding tenant'::text AS finding,
+    queue AS subject,
+    since,
+    format('behind: one tenant has %s of the %s jobs that are ready to run'::text, claimable, total) AS detail,
+    (('SELECT task, count(*) FROM %1$live_job_details WHERE full_queue = %2$s GROUP BY task;  -- '::text ||
+        CASE
+            WHEN (base IN ( SELECT base
+               FROM work w
+              WHERE ((processing > 0) AND (queue <> base)))) THEN ''::text
+            ELSE 'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise '::text
+        END) || 'limit this tenant with alkstore limit, or pause it: SELECT %1$pause(%2$s);'::text) AS remedy
+   FROM flood f
 UNION ALL
  SELECT 'notice'::text AS severity,
     finding,
     queue AS subject,
     since,
-    ((('held by its limit of '::text || concat_ws(' and '::text, (concurrency || ' at once'::text), ((rate || ' per '::text) ||
+    (((
+        CASE
+            WHEN shared THEN 'held by its shared limit of '::text
+            ELSE 'held by its limit of '::text
+        END || concat_ws(' and '::text, (concurrency || ' at once'::text), ((rate || ' per '::text) ||
         CASE per_s
             WHEN 1 THEN 'second'::text
             WHEN 60 THEN 'minute'::text
@@ -7244,11 +8126,16 @@ UNION ALL
             WHEN 86400 THEN 'day'::text
             ELSE (per_s || ' seconds'::text)
         END))) || ': '::text) || detail) AS detail,
-    ((((('SELECT * FROM %1$s.'::text ||
+    ((((((('SELECT * FROM %1$s.'::text ||
         CASE
+            WHEN shared THEN 'shared_limits'::text
             WHEN has_tenants THEN 'limit_usage'::text
             ELSE 'limits'::text
-        END) || ' WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$set_limit(%2$s'::text) ||
+        END) || ' WHERE queue = %2$s;  -- to raise the limit, for example: SELECT %1$s.'::text) ||
+        CASE
+            WHEN shared THEN 'set_shared_limit'::text
+            ELSE 'set_limit'::text
+        END) || '(%2$s'::text) ||
         CASE
             WHEN (concurrency IS NULL) THEN ''::text
             ELSE (', concurrency => '::text || LEAST((2 * concurrency), (1000)::bigint))
@@ -7258,7 +8145,7 @@ UNION ALL
             ELSE (((', rate => '::text || LEAST((2 * rate), (1000000)::bigint)) || ', per_s => '::text) || per_s)
         END) || ');'::text) AS remedy
    FROM (behind b
-     JOIN held h ON ((queue = queue)))
+     JOIN held h ON (((queue = queue) AND (shared = shared))))
   WHERE ((finding = 'held by limit'::text) AND (waits > '00:05:00'::interval))
 UNION ALL
  SELECT 'notice'::text AS severity,
@@ -7280,6 +8167,7 @@ UNION ALL
             ELSE ' jobs'::text
         END)) AS detail,
         CASE
+            WHEN bool_and(is_sharing) THEN 'SELECT * FROM %1$shared_limits WHERE queue = %2$s;  -- these jobs will be claimed again when the limit allows it'::text
             WHEN bool_and(is_held) THEN (('SELECT * FROM %1$limits WHERE '::text ||
             CASE
                 WHEN bool_or(has_tenants) THEN 'split_part(queue, ''/tenant='', 1)'::text
@@ -7293,6 +8181,8 @@ UNION ALL
             w_1.lost_worker,
             min(w_1.since) AS since,
             sum(w_1.claimable) AS claimable,
+            bool_and((w_1.queue IN ( SELECT sharing.queue
+                   FROM sharing))) AS is_sharing,
             bool_and((w_1.queue IN ( SELECT queue
                    FROM held h))) AS is_held,
             bool_or((w_1.queue <> w_1.base)) AS has_tenants
@@ -7351,11 +8241,7 @@ UNION ALL
             WHEN other_error THEN 'the error: '::text
             ELSE 'an error like: '::text
         END || error) ORDER BY jobs DESC, error))[1]) AS detail,
-    replace('SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_jobs WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT queue, job_id FROM %1$dead_jobs WHERE queue = %2$s LOOP PERFORM %1$revive(queue, job_id); END LOOP; END $revive$;'::text, 'WHERE queue'::text,
-        CASE
-            WHEN bool_or(has_tenants) THEN 'WHERE split_part(queue, ''/tenant='', 1)'::text
-            ELSE 'WHERE queue'::text
-        END) AS remedy
+    'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$dead_job_details WHERE queue = %2$s;  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN FOR d IN SELECT full_queue, job_id FROM %1$dead_job_details WHERE queue = %2$s LOOP PERFORM %1$revive(full_queue, job_id); END LOOP; END $revive$;'::text AS remedy
    FROM dead d
   WHERE (is_over IS NOT TRUE)
   GROUP BY queue;
@@ -7925,6 +8811,91 @@ succeeded. The rows are deleted with the parent.
 Example:
   SELECT job_id, outcome FROM alkstore.child_jobs WHERE parent_id = 1;';
 
+CREATE VIEW alkstore.dead_job_details AS
+ WITH RECURSIVE span(base, low, high) AS (
+         SELECT (NULL::text COLLATE "C") AS text,
+            ('' COLLATE "C") AS "?column?",
+            ('' COLLATE "C") AS "?column?"
+        UNION ALL
+         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+            queue,
+            (split_part(queue, '/tenant='::text, 1) ||
+                CASE
+                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    ELSE chr(1)
+                END)
+           FROM span s_1,
+            LATERAL ( SELECT queue
+                   FROM alkstore._dead_job i
+                  WHERE ((max_attempts >= 0) AND (queue >= s_1.high))
+                  ORDER BY queue
+                 LIMIT 1) n
+        )
+ SELECT id AS job_id,
+    base AS queue,
+        CASE
+            WHEN (queue <> base) THEN substr(queue, (length(base) + 9))
+            ELSE NULL::text
+        END AS tenant,
+    alkstore._task_name(payload) AS task,
+    queue AS full_queue,
+    payload,
+    priority,
+    attempts,
+    released,
+    max_attempts,
+    worker_id,
+    created_at,
+    run_at,
+    expires_at,
+    claimed_at,
+    retry_error,
+    unique_key,
+    serial_key,
+    last_error,
+    died_at,
+    ( SELECT error_group
+           FROM alkstore._jobs_by_error g
+          WHERE (job_id = id)) AS error_group
+   FROM span s,
+    LATERAL ( SELECT id,
+            queue,
+            payload,
+            priority,
+            attempts,
+            released,
+            max_attempts,
+            visibility_timeout_s,
+            backoff_base_s,
+            dead_letter_retention_s,
+            created_at,
+            run_at,
+            expires_at,
+            worker_id,
+            claimed_at,
+            claim_expires_at,
+            retry_error,
+            last_error,
+            died_at,
+            prune_at,
+            unique_key,
+            serial_key,
+            notice
+           FROM alkstore._dead_job i
+          WHERE ((max_attempts >= 0) AND (queue >= low) AND (queue < high))
+         OFFSET 0) j;
+
+COMMENT ON VIEW alkstore.dead_job_details IS 'Lists the dead-letter queue by base queue, tenant, task and kind of error. A filter on `queue` uses an index.
+
+- `job_id`, `queue`, `tenant`, `task`, `full_queue`: the same as in `live_job_details`.
+- `payload`, `priority`, `attempts`, `released`, `max_attempts`, `worker_id`, `created_at`, `run_at`, `expires_at`,
+  `claimed_at`, `retry_error`, `unique_key`, `serial_key`, `last_error`, `died_at`: the same as in `jobs`.
+- `error_group`: the first line of `last_error`, shortened, with `...` for IDs, times, URLs and email addresses. The
+  dashboard groups dead jobs by this text.
+
+Example:
+  SELECT task, error_group, count(*) FROM alkstore.dead_job_details WHERE queue = ''emails'' GROUP BY task, error_group;';
+
 CREATE VIEW alkstore.doctor AS
  SELECT severity,
     finding,
@@ -8018,7 +8989,7 @@ CREATE VIEW alkstore.doctor AS
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
                 CASE
-                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text, 'unfinished cancel'::text])) THEN strpos(subject, '/tenant='::text)
+                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text, 'unfinished cancel'::text, 'flooding tenant'::text])) THEN strpos(subject, '/tenant='::text)
                     ELSE NULL::integer
                 END AS tenant_at,
                 CASE
@@ -8043,6 +9014,199 @@ are no problems. Problems caused by other roles'' sessions are fully visible onl
 
 Example:
   SELECT * FROM alkstore.doctor;';
+
+CREATE VIEW alkstore.finished_job_details AS
+ WITH RECURSIVE span(base, low, high) AS (
+         SELECT (NULL::text COLLATE "C") AS text,
+            ('' COLLATE "C") AS "?column?",
+            ('' COLLATE "C") AS "?column?"
+        UNION ALL
+         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+            queue,
+            (split_part(queue, '/tenant='::text, 1) ||
+                CASE
+                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    ELSE chr(1)
+                END)
+           FROM span s_1,
+            LATERAL ( SELECT queue
+                   FROM alkstore._attempt i
+                  WHERE (queue >= s_1.high)
+                  ORDER BY queue
+                 LIMIT 1) n
+        )
+ SELECT job_id,
+    base AS queue,
+        CASE
+            WHEN (queue <> base) THEN substr(queue, (length(base) + 9))
+            ELSE NULL::text
+        END AS tenant,
+    alkstore._task_name(payload) AS task,
+    queue AS full_queue,
+        CASE outcome
+            WHEN 'done'::text THEN 'done'::text
+            ELSE 'cancelled'::text
+        END AS outcome,
+    payload,
+    attempt,
+    worker_id,
+    run_at,
+    claimed_at,
+    ended_at
+   FROM span s,
+    LATERAL ( SELECT job_id,
+            attempt,
+            run_at,
+            claimed_at,
+            ended_at,
+            prune_at,
+            queue,
+            outcome,
+            worker_id,
+            error,
+            payload
+           FROM alkstore._attempt i
+          WHERE ((payload IS NOT NULL) AND (queue >= low) AND (queue < high))
+         OFFSET 0) j;
+
+COMMENT ON VIEW alkstore.finished_job_details IS 'Lists the jobs that were acked, or cancelled during an attempt, while their queue recorded history; see
+`set_history`. Each job has one row, for its last attempt. A filter on `queue` uses an index.
+
+- `job_id`, `queue`, `tenant`, `task`, `full_queue`: the same as in `live_job_details`.
+- `outcome`: `done` or `cancelled`.
+- `payload`, `attempt`, `worker_id`, `run_at`, `claimed_at`, `ended_at`: the same as in `job_history`.
+
+Example:
+  SELECT tenant, count(*) FROM alkstore.finished_job_details WHERE queue = ''emails'' AND outcome = ''done'' GROUP BY tenant;';
+
+CREATE VIEW alkstore.live_job_details AS
+ WITH RECURSIVE span(base, low, high) AS (
+         SELECT (NULL::text COLLATE "C") AS text,
+            ('' COLLATE "C") AS "?column?",
+            ('' COLLATE "C") AS "?column?"
+        UNION ALL
+         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+            queue,
+            (split_part(queue, '/tenant='::text, 1) ||
+                CASE
+                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    ELSE chr(1)
+                END)
+           FROM span s_1,
+            LATERAL (( SELECT queue
+                   FROM alkstore._job i
+                  WHERE (ready AND (queue >= s_1.high))
+                  ORDER BY queue
+                 LIMIT 1)
+                UNION ALL
+                ( SELECT queue
+                   FROM alkstore._job i
+                  WHERE ((NOT ready) AND (queue >= s_1.high))
+                  ORDER BY queue
+                 LIMIT 1)
+                UNION ALL
+                ( SELECT queue
+                   FROM alkstore._job i
+                  WHERE ((expires_at IS NOT NULL) AND (queue >= s_1.high))
+                  ORDER BY queue
+                 LIMIT 1)
+                UNION ALL
+                ( SELECT queue
+                   FROM alkstore._keyed_job i
+                  WHERE ((serial_key IS NOT NULL) AND (queue >= s_1.high))
+                  ORDER BY queue
+                 LIMIT 1)
+                UNION ALL
+                ( SELECT queue
+                   FROM alkstore._batch i
+                  WHERE (queue >= s_1.high)
+                  ORDER BY queue
+                 LIMIT 1)
+          ORDER BY 1
+         LIMIT 1) n
+        )
+ SELECT job_id,
+    base AS queue,
+        CASE
+            WHEN (queue <> base) THEN substr(queue, (length(base) + 9))
+            ELSE NULL::text
+        END AS tenant,
+    alkstore._task_name(payload) AS task,
+    queue AS full_queue,
+    state,
+    condition,
+    payload,
+    priority,
+    attempts,
+    released,
+    max_attempts,
+    worker_id,
+    created_at,
+    run_at,
+    expires_at,
+    claimed_at,
+    claim_expires_at,
+    retry_error,
+    unique_key,
+    serial_key
+   FROM span s,
+    LATERAL ( SELECT job_id,
+            queue,
+            state,
+            payload,
+            priority,
+            attempts,
+            max_attempts,
+            visibility_timeout_s,
+            backoff_base_s,
+            dead_letter_retention_s,
+            worker_id,
+            created_at,
+            run_at,
+            expires_at,
+            claimed_at,
+            claim_expires_at,
+            retry_error,
+            last_error,
+            died_at,
+            released,
+            condition,
+            unique_key,
+            serial_key
+           FROM alkstore.jobs l
+          WHERE ((state <> 'dead'::text) AND (job_id = ANY (ARRAY( SELECT id
+                   FROM alkstore._job i
+                  WHERE (ready AND (queue >= low) AND (queue < high))
+                UNION ALL
+                 SELECT id
+                   FROM alkstore._job i
+                  WHERE ((NOT ready) AND (queue >= low) AND (queue < high))
+                UNION ALL
+                 SELECT id
+                   FROM alkstore._job i
+                  WHERE ((expires_at IS NOT NULL) AND (queue >= low) AND (queue < high))
+                UNION ALL
+                 SELECT job_id
+                   FROM alkstore._keyed_job i
+                  WHERE ((serial_key IS NOT NULL) AND (queue >= low) AND (queue < high))
+                UNION ALL
+                 SELECT job_id
+                   FROM alkstore._batch i
+                  WHERE ((queue >= low) AND (queue < high))))))
+         OFFSET 0) j;
+
+COMMENT ON VIEW alkstore.live_job_details IS 'Lists the pending and processing jobs by base queue, tenant and task. A filter on `queue` uses indexes. To look up a
+job by its ID alone, use `jobs`.
+
+- `job_id`: the job''s ID.
+- `queue`, `tenant`: the base queue, and the tenant or NULL.
+- `task`: the string under the payload''s top-level key `task`, or NULL.
+- `full_queue`: the queue name that calls need, such as `emails/tenant=acme`.
+- `state`, `condition`, `payload`, `priority`, `attempts`, `released`, `max_attempts`, `worker_id`, `created_at`, `run_at`,
+  `expires_at`, `claimed_at`, `claim_expires_at`, `retry_error`, `unique_key`, `serial_key`: the same as in `jobs`.
+
+Example:
+  SELECT tenant, task, count(*) FROM alkstore.live_job_details WHERE queue = ''emails'' GROUP BY tenant, task;';
 
 CREATE VIEW alkstore.locks AS
  SELECT name,
@@ -8091,43 +9255,6 @@ COMMENT ON VIEW alkstore.queue_settings IS 'Lists the queues that record history
 
 Example:
   SELECT queue, history_s, notice_queue FROM alkstore.queue_settings;';
-
-CREATE VIEW alkstore.queue_totals AS
- SELECT base AS queue,
-    (sum(ready))::bigint AS ready,
-    (sum(delayed))::bigint AS delayed,
-    (sum(processing))::bigint AS processing,
-    (sum(lapsed))::bigint AS lapsed,
-    (sum(expired))::bigint AS expired,
-    (sum(dead))::bigint AS dead,
-    min(oldest_ready_at) AS oldest_ready_at,
-    (sum(waiting))::bigint AS waiting,
-    bool_or((paused AND (queue = base))) AS paused,
-    count(*) FILTER (WHERE (queue <> base)) AS tenants
-   FROM ( SELECT queue,
-            ready,
-            delayed,
-            processing,
-            lapsed,
-            expired,
-            dead,
-            oldest_ready_at,
-            waiting,
-            paused,
-            split_part(queue, '/tenant='::text, 1) AS base
-           FROM alkstore.queue_stats q) s
-  GROUP BY base;
-
-COMMENT ON VIEW alkstore.queue_totals IS 'Counts the jobs of each queue together with those of its tenants.
-
-- `queue`: the name of the base queue.
-- `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`: the same as in
-  `queue_stats`, for the queue and all its tenants.
-- `paused`: true if the base queue is paused, otherwise false.
-- `tenants`: the number of tenants that have jobs or are paused.
-
-Example:
-  SELECT queue, tenants, ready FROM alkstore.queue_totals;';
 
 CREATE VIEW alkstore.schedule_details AS
  SELECT name,
@@ -8258,6 +9385,9 @@ ALTER TABLE ONLY alkstore._consumer
 ALTER TABLE ONLY alkstore._dead_job
     ADD CONSTRAINT _dead_job_pkey PRIMARY KEY (id);
 
+ALTER TABLE ONLY alkstore._deletion_scan
+    ADD CONSTRAINT _deletion_scan_pkey PRIMARY KEY (name, older_than_s);
+
 ALTER TABLE ONLY alkstore._ended_batch
     ADD CONSTRAINT _ended_batch_pkey PRIMARY KEY (job_id);
 
@@ -8367,13 +9497,19 @@ REVOKE ALL ON FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT mome
 
 REVOKE ALL ON FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT reason text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._admit_shared(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT shared_held bigint[], OUT reason text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._advance_job_ids() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._advance_sequence(sequence regclass, highest bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._advance_stream_sequences() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._allowance(l alkstore._queue_limit, capacity bigint, moment timestamp with time zone, OUT jobs bigint, OUT held bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._alone(j alkstore._job) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._anonymize_children(suffix text, passed bigint, last_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUBLIC;
 
@@ -8398,6 +9534,8 @@ REVOKE ALL ON FUNCTION alkstore._check_batch(payloads anycompatible) FROM PUBLIC
 REVOKE ALL ON FUNCTION alkstore._check_calendar(spec text, run_times timestamp with time zone[], payloads anycompatible) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_histogram(name text, histogram bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._check_limit(concurrency bigint, rate bigint, per_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_name(what text, name text) FROM PUBLIC;
 
@@ -8425,6 +9563,10 @@ REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, cap
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigint[], n bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._delete_ended_batches(job_ids bigint[], n bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._doctor_jobs() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PUBLIC;
@@ -8439,6 +9581,14 @@ REVOKE ALL ON FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigin
 
 REVOKE ALL ON FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._erase_jobs(live bigint[], dead bigint[], kept bigint[], n bigint, width bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._erase_window(suffix text, passed bigint, last_id bigint, n bigint, width bigint, OUT deleted bigint, OUT remaining bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._find_erasable(suffix text, passed bigint, last_id bigint, n bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule_detail, boundary timestamp with time zone, payload json, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary timestamp with time zone, detail alkstore._schedule_detail) FROM PUBLIC;
@@ -8451,6 +9601,8 @@ REVOKE ALL ON FUNCTION alkstore._grant_tables() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_backlog(queue text, moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._has_due_entry(queue text, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._has_live_child(parent bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
@@ -8462,6 +9614,8 @@ REVOKE ALL ON FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timest
 REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._is_of_tenant(queue text, suffix text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) FROM PUBLIC;
 
@@ -8492,6 +9646,8 @@ REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._notice_form() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notify(queue text) FROM PUBLIC;
 
@@ -8539,6 +9695,8 @@ REVOKE ALL ON FUNCTION alkstore._purge_batch(parent bigint, n bigint) FROM PUBLI
 
 REVOKE ALL ON FUNCTION alkstore._put_aside(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._put_tenants_aside(names text[], moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp with time zone, held bigint[], picked bigint[], limit_row tid) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) FROM PUBLIC;
@@ -8559,6 +9717,8 @@ REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC
 
 REVOKE ALL ON FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._resume_scan(name text, older_than_s bigint, OUT is_busy boolean, OUT queue text, OUT passed bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._retry(queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
@@ -8577,6 +9737,8 @@ REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time
 
 REVOKE ALL ON FUNCTION alkstore._settled_offset(stream text, after bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._shared_name(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._stop_row(queue text, reason text) FROM PUBLIC;
@@ -8593,9 +9755,15 @@ REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, n bigint, OUT expired
 
 REVOKE ALL ON FUNCTION alkstore._sweep_queue(queue text, max_expired bigint, max_pruned bigint, moment timestamp with time zone, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._take_turn(queue text, may_wait boolean) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._tally_children(parent bigint, first_child bigint, children bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._task_name(payload json) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._trigger(name text, boundary timestamp with time zone, payload json) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._unswept_page(first text, bound text, size bigint, moment timestamp with time zone, OUT names text[], OUT rest text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._unswept_tenants(queue text, moment timestamp with time zone) FROM PUBLIC;
 
@@ -8604,6 +9772,8 @@ REVOKE ALL ON FUNCTION alkstore._wait_for_turn(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._waiting_parents(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._wake_freed(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake_key(queue text) FROM PUBLIC;
 
@@ -8636,6 +9806,8 @@ REVOKE ALL ON FUNCTION alkstore.discard(queue text, job_id bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.enqueue_batch(queue text, payloads anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.erase_tenant(tenant text, n bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible) FROM PUBLIC;
 
@@ -8703,6 +9875,8 @@ REVOKE ALL ON FUNCTION alkstore.publish(stream text, payload anycompatible) FROM
 
 REVOKE ALL ON FUNCTION alkstore.publish_batch(stream text, payloads anycompatible) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.read_stream(stream text, consumer text, n bigint, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
@@ -8744,6 +9918,8 @@ REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[], payloads anycompatible, job_payload anycompatible, catch_up text, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_shared_limit(queue text, concurrency bigint, rate bigint, per_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[]) FROM PUBLIC;
 

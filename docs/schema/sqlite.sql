@@ -15,6 +15,7 @@ BEGIN
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL')
     WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must be text of 1 to 255 bytes without NUL')
     WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'tenant' THEN RAISE(ABORT, 'AK001 invalid_name: tenant must be text of 1 to 255 bytes without NUL')
     WHEN 'worker_id' THEN RAISE(ABORT, 'AK001 invalid_name: worker_id must be text of 1 to 255 bytes without NUL')
     WHEN 'instance' THEN RAISE(ABORT, 'AK001 invalid_name: instance must be text of 1 to 255 bytes without NUL')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
@@ -34,6 +35,7 @@ BEGIN
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
     WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must not start with the reserved prefix __alkstore_')
     WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must not start with the reserved prefix __alkstore_')
+    WHEN 'tenant' THEN RAISE(ABORT, 'AK001 invalid_name: tenant must not start with the reserved prefix __alkstore_')
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must not start with the reserved prefix __alkstore_')
     WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must not start with the reserved prefix __alkstore_')
   END
@@ -391,19 +393,25 @@ BEGIN
   FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)));
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)))
+    -- A revived child can continue while its parent is still dead.
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_batch b
+      WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+        AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL));
   SELECT CASE
-    WHEN p.expires_at IS NOT NULL OR p.run_at > (SELECT now FROM __alkstore_clock)
+    WHEN p.expires_at IS NOT NULL
+      OR (p.run_at > (SELECT now FROM __alkstore_clock) AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = p.id))
       OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
       RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
     WHEN NEW.child_id IS NULL THEN NULL
-    WHEN p.id >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
+    WHEN CAST(NEW.job_id AS INTEGER) >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
     WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
       RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
-    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> p.id THEN
+    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> NEW.job_id THEN
       RAISE(ABORT, 'AK003 invalid_option: a child already has another parent')
   END
-  FROM __alkstore_job_2 p WHERE p.id = NEW.job_id;
+  FROM (SELECT 1) LEFT JOIN __alkstore_job_2 p ON p.id = NEW.job_id;
 
   INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
 END;
@@ -415,7 +423,8 @@ WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id 
 BEGIN
   INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.id, NEW.parent_id, NEW.queue);
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_job_2 SET ready = 2, due_at = 0 WHERE id = NEW.parent_id AND ready <> 2;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = iif(run_at > (SELECT now FROM __alkstore_clock), due_at, 0)
+  WHERE id = NEW.parent_id AND ready <> 2;
   UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
   UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
   SELECT RAISE(IGNORE) WHERE changes() = 1;
@@ -652,18 +661,28 @@ CREATE VIEW alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, 
 
 CREATE TRIGGER __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
-
+  INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
   SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
     ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
     AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+END;
+
+CREATE VIEW __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_limit_call INSTEAD OF INSERT ON __alkstore_check_limit
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
+  WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
+  WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
+  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
 END;
 
 CREATE VIEW __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -687,9 +706,34 @@ BEGIN
       WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
       ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
-  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue);
   DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
   INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
+END;
+
+CREATE VIEW alkstore_set_shared_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_shared_limit_call INSTEAD OF INSERT ON alkstore_set_shared_limit
+BEGIN
+  INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s, shared) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s, 1);
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = '__alkstore_shared_' || NEW.queue
+  WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
+    AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s)
+  VALUES ('__alkstore_shared_' || NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+  -- The claims that are held now count too.
+  UPDATE __alkstore_queue_limit SET held = (
+    SELECT json_group_array(id) FROM (
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>' AND queue <> NEW.queue || '/tenant=__alkstore_notices'
+        AND ready = 0 AND claim_expires_at IS NOT NULL))
+  WHERE queue = '__alkstore_shared_' || NEW.queue AND concurrency IS NOT NULL;
+  -- This adds or deletes the base queue's row without values.
+  INSERT INTO __alkstore_store_limit(queue)
+  SELECT NEW.queue WHERE NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL);
 END;
 
 CREATE TABLE alkstore_enqueue (
@@ -833,7 +877,10 @@ SELECT
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
-  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -843,7 +890,10 @@ SELECT
   j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
-  EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue) AS limited
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
 ORDER BY c.position;
 
@@ -979,9 +1029,31 @@ BEGIN
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
 END;
 
+CREATE VIEW __alkstore_admit_shared(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_admit_shared_call INSTEAD OF INSERT ON __alkstore_admit_shared
+BEGIN
+  INSERT INTO __alkstore_admit(queue, worker_id, now, n)
+  VALUES (NEW.queue, NEW.worker_id, NEW.now, coalesce((
+    SELECT min(NEW.n, jobs) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))), NEW.n));
+END;
+
 CREATE VIEW __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
+WHEN EXISTS (SELECT 1 FROM __alkstore_claimed) AND EXISTS (SELECT 1 FROM __alkstore_queue_limit)
+BEGIN
+  INSERT INTO __alkstore_charge_limit(now, queue) VALUES (NEW.now, NEW.queue);
+  INSERT INTO __alkstore_charge_limit(now, queue)
+  VALUES (NEW.now, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)));
+END;
+
+CREATE VIEW __alkstore_charge_limit(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_charge_limit_call INSTEAD OF INSERT ON __alkstore_charge_limit
 BEGIN
   UPDATE __alkstore_queue_limit SET
     next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
@@ -993,13 +1065,13 @@ BEGIN
         WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
         UNION
         SELECT job_id FROM __alkstore_claimed)))
-  WHERE queue = NEW.queue AND EXISTS (SELECT 1 FROM __alkstore_claimed);
+  WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL;
 END;
 
 CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_admit(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 
 CREATE TABLE __alkstore_receipt (
@@ -1106,23 +1178,23 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, now)
   VALUES (
-    NEW.queue, NEW.worker_id,
-    CASE
-      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
-      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
-      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
-      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
-        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
-        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
-      THEN 0
-      ELSE NEW.n
-    END,
-    (SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue),
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
     NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+END;
+
+CREATE TRIGGER __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+BEGIN
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, (
+    SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
 END;
 
 CREATE TRIGGER __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
@@ -1130,6 +1202,31 @@ WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
 BEGIN
   INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+END;
+
+CREATE VIEW __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now)
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
+      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
+      WHEN NEW.shared = 0 THEN NEW.n
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
+      THEN 0
+      ELSE NEW.n
+    END,
+    coalesce(
+      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
+    NEW.shared, NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
 END;
 
 CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request) AS
@@ -1158,8 +1255,8 @@ SELECT
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 
-CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, capacity, idle, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
@@ -1198,7 +1295,7 @@ BEGIN
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
-      WHEN taken = NEW.allowed THEN iif(taken = NEW.capacity, 'capacity', 'limit')
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.capacity, 'shared_limit', iif(taken = NEW.capacity, 'capacity', 'limit'))
       WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
       ELSE (
         SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
@@ -1715,6 +1812,11 @@ CREATE TABLE __alkstore_swept (
   pruned  INTEGER NOT NULL
 );
 
+CREATE TABLE __alkstore_sweep_mark (
+  queue  TEXT PRIMARY KEY,
+  tenant TEXT NOT NULL
+) WITHOUT ROWID;
+
 CREATE VIEW alkstore_swept(expired, pruned) AS
 SELECT coalesce(max(expired), 0), coalesce(max(pruned), 0) FROM __alkstore_swept;
 
@@ -1724,74 +1826,110 @@ CREATE TRIGGER __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_swee
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  INSERT INTO __alkstore_sweep_expired(queues, n, now)
-  SELECT
-    (SELECT swept FROM __alkstore_swept_with WHERE queues = json_array(coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue))),
-    coalesce(CAST(NEW.n AS INTEGER), -1), now
+  INSERT INTO __alkstore_sweep_expired(queue, mark, n, now)
+  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue),
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) || '/tenant=' || coalesce(
+      (SELECT tenant FROM __alkstore_sweep_mark WHERE queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue)), ''),
+    coalesce(CAST(NEW.n AS INTEGER), 9223372036854775807), now
   FROM __alkstore_clock;
-  INSERT INTO __alkstore_prune_inherited_limits(queue, now)
-  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), now FROM __alkstore_clock;
 END;
 
-CREATE VIEW __alkstore_sweep_expired(queues, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_sweep_expired(queue, mark, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
 BEGIN
-  INSERT INTO __alkstore_swept(id, expired, pruned)
-  SELECT 1, s.expired, s.pruned
+  INSERT INTO __alkstore_sweep_step(queue, expired, pruned, now, is_last, base, n, total_expired, total_pruned)
+  SELECT name, expired - expired_before, pruned - pruned_before, NEW.now, is_last, NEW.queue, NEW.n, expired, pruned
   FROM (
-    SELECT
-      (SELECT count(*) FROM (
-        SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now LIMIT NEW.n)) AS expired,
-      (SELECT count(*) FROM (
-        SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
-        UNION ALL
-        SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
-        UNION ALL
-        SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-        WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT NEW.n)) AS pruned
-    LIMIT 1) s  -- the LIMIT keeps SQLite from copying the counts into the WHERE
-  WHERE (s.expired, s.pruned) <> (SELECT expired, pruned FROM alkstore_swept)
-  ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
+    WITH RECURSIVE walk(name, expired_before, pruned_before, expired, pruned, upcoming) AS (
+      SELECT NULL, 0, 0, 0, 0, NEW.queue
+      UNION ALL
+      SELECT w.upcoming, w.expired, w.pruned,
+        min(NEW.n, w.expired + (SELECT count(*) FROM (
+          SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+          WHERE queue = w.upcoming AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now LIMIT NEW.n))),
+        min(NEW.n, w.pruned + (SELECT count(*) FROM (
+          SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          LIMIT NEW.n))),
+        CASE
+          WHEN w.name IS NULL THEN iif(instr(NEW.queue, '/tenant='), NULL, NEW.mark)
+          ELSE nullif(coalesce(nullif(min(
+            iif(w.upcoming < NEW.mark, NEW.mark, NEW.queue || '/tenant>'),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+              WHERE expires_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue > w.upcoming), x''),
+            coalesce((SELECT min(queue) FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue > w.upcoming), x'')
+          ), NEW.queue || '/tenant>'), NEW.queue || '/tenant='), NEW.mark)
+        END
+      FROM walk w WHERE w.upcoming IS NOT NULL AND max(w.expired, w.pruned) < NEW.n)
+    SELECT *, upcoming IS NULL OR max(expired, pruned) = NEW.n AS is_last FROM walk)
+  WHERE is_last OR expired > expired_before OR pruned > pruned_before
+  ORDER BY is_last, name;
 
-  -- The attempts get the part of n that the dead jobs leave, and the batches get the rest.
+  INSERT INTO __alkstore_prune_inherited_limits(queue, n, now)
+  SELECT NEW.queue, max(NEW.n, 500), NEW.now FROM alkstore_swept WHERE max(expired, pruned) < NEW.n;
+END;
+
+CREATE VIEW __alkstore_sweep_step(queue, expired, pruned, now, is_last, base, n, total_expired, total_pruned) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
+WHEN NEW.expired + NEW.pruned > 0
+BEGIN
+  -- The attempts get the part of `pruned` that the dead jobs leave, and the batches get the rest.
   INSERT INTO __alkstore_forget_batch(id)
   SELECT id
   FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
-  ORDER BY queue, prune_at
-  LIMIT (SELECT pruned FROM alkstore_swept) - (
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
     SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
       UNION ALL
-      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT (SELECT pruned FROM alkstore_swept)));
+      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
 
   INSERT INTO __alkstore_forget_attempt(id)
   SELECT rowid
   FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
-  ORDER BY queue, prune_at
-  LIMIT (SELECT pruned FROM alkstore_swept) - (
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
     SELECT count(*) FROM (
-      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-      WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now LIMIT NEW.n));
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
 
   INSERT INTO __alkstore_discard(id)
   SELECT id
   FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
-  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND prune_at < NEW.now
-  LIMIT NEW.n;
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  LIMIT NEW.pruned;
 
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
-  WHERE queue IN (SELECT value FROM json_each(NEW.queues)) AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
-  LIMIT NEW.n;
+  WHERE queue = NEW.queue AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
+  LIMIT NEW.expired;
+END;
+
+CREATE TRIGGER __alkstore_sweep_step_last INSTEAD OF INSERT ON __alkstore_sweep_step
+WHEN NEW.is_last
+BEGIN
+  INSERT INTO __alkstore_swept(id, expired, pruned)
+  SELECT 1, NEW.total_expired, NEW.total_pruned
+  WHERE (NEW.total_expired, NEW.total_pruned) <> (SELECT expired, pruned FROM alkstore_swept)
+  ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
+
+  DELETE FROM __alkstore_sweep_mark WHERE queue = NEW.base AND NEW.queue <> NEW.base;
+  INSERT INTO __alkstore_sweep_mark(queue, tenant)
+  SELECT NEW.base, substr(NEW.queue, length(NEW.base || '/tenant=') + 1)
+  WHERE NEW.queue <> NEW.base AND max(NEW.total_expired, NEW.total_pruned) = NEW.n;
 END;
 
 CREATE VIEW alkstore_next_due(queue, next_due) AS
@@ -1822,6 +1960,9 @@ SELECT e.json, e.value, max((
        WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
          AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
     UNION ALL
+    SELECT CASE WHEN instr(e.value, '/tenant=')  -- a claim has to set many expired jobs aside (tenants.sql)
+      AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
+    UNION ALL
     SELECT
       (SELECT j.due_at FROM __alkstore_job_2 j
        WHERE j.queue = e.value AND j.ready = 0
@@ -1833,12 +1974,15 @@ SELECT e.json, e.value, max((
        WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
          AND j.expires_at >= j.due_at))),
   coalesce((
-    SELECT max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+    SELECT max(max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
       SELECT deadline + 1 FROM (
         SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
           SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
-      WHERE position = l.concurrency), NULL), -99999999999))
-    FROM __alkstore_current_limits l WHERE l.queue = e.value), -99999999999))
+      WHERE position = l.concurrency), NULL), -99999999999)))
+    FROM __alkstore_current_limits l
+    WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND l.queue IN (e.value,
+      iif(substr(e.value, instr(e.value, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+        '__alkstore_shared_' || substr(e.value, 1, instr(e.value || '/tenant=', '/tenant=') - 1)))), -99999999999))
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
@@ -1852,65 +1996,39 @@ SELECT e.json,
   NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1))
   AND (
-    EXISTS (
-      SELECT 1 FROM __alkstore_job_2 j
-      WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-        AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
-    OR EXISTS (
-      SELECT 1 FROM __alkstore_job_2 j
-      WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
-        AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+    (
+      SELECT CASE
+        WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+        END
+      FROM __alkstore_job_2 head
+      WHERE head.queue = e.value AND head.ready = 1 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
+    OR (
+      SELECT CASE
+        WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+        END
+      FROM __alkstore_job_2 head
+      WHERE head.queue = e.value AND head.ready = 0 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
     OR EXISTS (
       SELECT 1 FROM __alkstore_job_2 j
       WHERE j.queue = e.value AND j.ready = -1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
         AND j.expires_at >= (SELECT now FROM __alkstore_clock)))
 FROM json_each e;
 
-CREATE VIEW __alkstore_swept_with(queues, swept) AS
-SELECT e.json, (
-  WITH RECURSIVE
-  expiring(queue) AS (
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
-      WHERE t.expires_at IS NOT NULL AND t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
-    UNION ALL
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_job_2 t INDEXED BY __alkstore_job_2_expires
-      WHERE t.expires_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM expiring prev WHERE prev.queue IS NOT NULL),
-  dead(queue) AS (
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
-      WHERE t.prune_at IS NOT NULL AND t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
-    UNION ALL
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_dead_job t INDEXED BY __alkstore_dead_job_prune
-      WHERE t.prune_at IS NOT NULL AND t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM dead prev WHERE prev.queue IS NOT NULL),
-  history(queue) AS (
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
-      WHERE t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
-    UNION ALL
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_attempt t INDEXED BY __alkstore_attempt_prune
-      WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM history prev WHERE prev.queue IS NOT NULL),
-  batches(queue) AS (
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
-      WHERE t.queue >= e.value || '/tenant=' AND t.queue < e.value || '/tenant>')
-    UNION ALL
-    SELECT (
-      SELECT min(t.queue) FROM __alkstore_ended_batch t INDEXED BY __alkstore_ended_batch_prune
-      WHERE t.queue > prev.queue AND t.queue < e.value || '/tenant>')
-    FROM batches prev WHERE prev.queue IS NOT NULL)
-  SELECT json_group_array(queue) FROM (
-    SELECT e.value AS queue UNION SELECT * FROM expiring UNION SELECT * FROM dead UNION SELECT * FROM history UNION SELECT * FROM batches)
-  WHERE queue = e.value OR queue IS NOT NULL AND NOT instr(e.value, '/tenant='))
-FROM json_each e;
-
-CREATE VIEW __alkstore_prune_inherited_limits(queue, now) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_prune_inherited_limits(queue, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_prune_inherited_limits_call INSTEAD OF INSERT ON __alkstore_prune_inherited_limits
 WHEN NOT instr(NEW.queue, '/tenant=')
@@ -1918,7 +2036,10 @@ BEGIN
   INSERT INTO __alkstore_store_limit(queue)
   SELECT l.queue FROM __alkstore_inherited_limit i CROSS JOIN __alkstore_queue_limit l ON l.queue = i.queue
   WHERE i.queue > NEW.queue || '/tenant=' AND i.queue < NEW.queue || '/tenant>' AND (l.rate IS NULL OR l.next_tick <= NEW.now * l.rate)
-    AND NOT EXISTS (SELECT 1 FROM json_each(l.held) h WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) IS NOT NULL);
+    AND NOT EXISTS (SELECT 1 FROM json_each(l.held) h WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) IS NOT NULL)
+    AND (l.concurrency IS NULL OR (
+      SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = l.queue AND ready = 0 LIMIT 1 OFFSET 100) IS NULL)
+  LIMIT NEW.n;
 END;
 
 CREATE TABLE __alkstore_lock (
@@ -2849,6 +2970,252 @@ BEGIN
   UPDATE __alkstore_worker SET handlers = NULL WHERE worker_id = NEW.worker_id;
 END;
 
+CREATE TABLE __alkstore_deletion_scan (
+  name         TEXT NOT NULL,
+  older_than_s INTEGER NOT NULL,
+  queue        TEXT,
+  passed       INTEGER NOT NULL,
+  saved_at     INTEGER NOT NULL,
+  PRIMARY KEY (name, older_than_s)
+) WITHOUT ROWID;
+
+CREATE TABLE __alkstore_deleted (
+  id       INTEGER PRIMARY KEY CHECK (id = 1),
+  deleted  INTEGER NOT NULL,
+  done     INTEGER NOT NULL,
+  detached INTEGER NOT NULL DEFAULT 0
+);
+
+CREATE VIEW alkstore_deleted(deleted, done) AS
+SELECT coalesce(max(deleted), 0), coalesce(max(done), 1) FROM __alkstore_deleted;
+
+CREATE VIEW __alkstore_start_deleting(n) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_start_deleting_call INSTEAD OF INSERT ON __alkstore_start_deleting
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
+  WHERE CAST(NEW.n AS INTEGER) IS NOT NEW.n OR CAST(NEW.n AS INTEGER) NOT BETWEEN 1 AND 2147483647;
+  DELETE FROM __alkstore_deleted WHERE id = 1;
+  DELETE FROM __alkstore_deletion_scan WHERE saved_at < (SELECT now FROM __alkstore_clock) - 3600;
+END;
+
+CREATE VIEW __alkstore_count_deleted(records, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_count_deleted_call INSTEAD OF INSERT ON __alkstore_count_deleted
+BEGIN
+  INSERT INTO __alkstore_deleted(id, deleted, done) VALUES (1, NEW.records, NEW.records < NEW.n)
+  ON CONFLICT (id) DO UPDATE SET deleted = deleted + NEW.records, done = deleted + NEW.records < NEW.n;
+END;
+
+CREATE VIEW __alkstore_save_scan(name, older_than_s, queue, passed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_save_scan_call INSTEAD OF INSERT ON __alkstore_save_scan
+WHEN NEW.passed IS NOT NULL AND (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_deletion_scan(name, older_than_s, queue, passed, saved_at)
+  VALUES (NEW.name, NEW.older_than_s, NEW.queue, NEW.passed, (SELECT now FROM __alkstore_clock))
+  ON CONFLICT (name, older_than_s) DO UPDATE SET queue = excluded.queue, passed = excluded.passed, saved_at = excluded.saved_at;
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, 0);
+END;
+
+CREATE VIEW __alkstore_delete_record(attempt_row, batch_id, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_delete_record_call INSTEAD OF INSERT ON __alkstore_delete_record
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
+END;
+
+CREATE VIEW alkstore_purge_history(queue, older_than_s, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_purge_history_call INSTEAD OF INSERT ON alkstore_purge_history
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s is required') WHERE NEW.older_than_s IS NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s must be a whole number from 0 to 2147483647')
+  WHERE CAST(NEW.older_than_s AS INTEGER) IS NOT NEW.older_than_s OR CAST(NEW.older_than_s AS INTEGER) NOT BETWEEN 0 AND 2147483647;
+  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_purge_range(name, older_than_s, n, queue, passed, bound)
+  SELECT NEW.queue, CAST(NEW.older_than_s AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000),
+    iif(s.queue >= r.start, s.queue, r.start), iif(s.queue >= r.start, s.passed, -1 << 62), r.bound
+  FROM (
+    SELECT NEW.queue AS start, NEW.queue || char(1) AS bound
+    UNION ALL
+    SELECT NEW.queue || '/tenant=', NEW.queue || '/tenant>' WHERE NOT instr(NEW.queue, '/tenant=') AND NEW.queue NOT GLOB '__alkstore_*') r
+  LEFT JOIN __alkstore_deletion_scan s ON s.name = NEW.queue AND s.older_than_s = CAST(NEW.older_than_s AS INTEGER)
+  ORDER BY r.start;
+  DELETE FROM __alkstore_deletion_scan
+  WHERE name = NEW.queue AND older_than_s = CAST(NEW.older_than_s AS INTEGER) AND (SELECT done FROM alkstore_deleted);
+END;
+
+CREATE VIEW __alkstore_purge_range(name, older_than_s, n, queue, passed, bound) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_purge_range_call INSTEAD OF INSERT ON __alkstore_purge_range
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_purge_window(name, older_than_s, n, queue, passed, last_queue, edge)
+  SELECT NEW.name, NEW.older_than_s, NEW.n, NEW.queue, NEW.passed, coalesce(max(queue), NEW.bound), max(prune_at)
+  FROM (
+    SELECT queue, prune_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
+    UNION ALL
+    SELECT queue, prune_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
+    ORDER BY 1, 2 LIMIT 1 OFFSET 20 * max(NEW.n, 100) - 1);
+END;
+
+CREATE VIEW __alkstore_purge_window(name, older_than_s, n, queue, passed, last_queue, edge) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
+BEGIN
+  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, n)
+  SELECT attempt_row, batch_id, NEW.n
+  FROM (
+    SELECT rowid AS attempt_row, NULL AS batch_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+    UNION ALL
+    SELECT NULL, id, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62)))
+  WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s
+  LIMIT NEW.n;
+  INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
+END;
+
+CREATE VIEW alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_tenant_call INSTEAD OF INSERT ON alkstore_erase_tenant
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('tenant', NEW.tenant);
+  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_erase_after(suffix, n, passed)
+  VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000),
+    coalesce((SELECT passed FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1), -9223372036854775807));
+  INSERT INTO __alkstore_erase_settings(suffix, n) VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000));
+  DELETE FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1 AND (SELECT done FROM alkstore_deleted);
+END;
+
+CREATE VIEW __alkstore_erase_after(suffix, n, passed) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_after_call INSTEAD OF INSERT ON __alkstore_erase_after
+BEGIN
+  INSERT INTO __alkstore_erase_window(suffix, n, passed, edge, last_id)
+  SELECT NEW.suffix, NEW.n, NEW.passed, min(id), coalesce(min(id), 9223372036854775807)
+  FROM (
+    SELECT (SELECT id FROM __alkstore_job_2 WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100)) AS id
+    UNION ALL SELECT (SELECT id FROM __alkstore_dead_job WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_ended_batch WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_child WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (
+      SELECT job_id FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+      WHERE job_id > NEW.passed ORDER BY job_id LIMIT 1 OFFSET 20 * max(NEW.n, 100)));
+END;
+
+CREATE VIEW __alkstore_erase_window(suffix, n, passed, edge, last_id) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_window_call INSTEAD OF INSERT ON __alkstore_erase_window
+BEGIN
+  INSERT INTO __alkstore_erase_setting(kind, name, n)
+  SELECT 'schedule', name, NEW.n FROM __alkstore_schedule_2 WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix
+  LIMIT iif(NEW.passed = -9223372036854775807 OR NEW.edge IS NULL, NEW.n, 0);
+  INSERT INTO __alkstore_erase_job(id, n)
+  SELECT DISTINCT id, NEW.n
+  FROM (
+    SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, NULL, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = o.id)
+    FROM __alkstore_notice o WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT job_id, queue, payload
+    FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id > NEW.passed AND job_id <= NEW.last_id)
+  WHERE CASE
+    WHEN substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*' THEN 1
+    WHEN payload GLOB '{"queue":"*' AND length(CAST(payload AS BLOB)) <= 400000 THEN CASE
+      WHEN substr(json_extract(payload, '$.queue'), instr(json_extract(payload, '$.queue'), '/tenant=')) = NEW.suffix THEN
+        payload GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}' AND payload NOT GLOB '{"queue":"__alkstore_*'
+        AND payload = json(payload) AND json_remove(payload, '$.queue', '$.job_id', '$.last_error', '$.died_at') = '{}'
+        AND json_type(payload, '$.job_id') IS 'integer' AND json_type(payload, '$.died_at') IS 'integer'
+    END
+  END
+  ORDER BY id LIMIT NEW.n;
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  UPDATE __alkstore_child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)
+  WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
+END;
+
+CREATE VIEW __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_delete_record(attempt_row, n)
+  SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
+  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
+  INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+END;
+
+CREATE VIEW __alkstore_erase_batch(id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_batch_call INSTEAD OF INSERT ON __alkstore_erase_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id) AND (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, NEW.n);
+  UPDATE __alkstore_deleted SET detached = detached + (
+    SELECT count(*) FROM (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100)));
+  UPDATE __alkstore_deleted SET done = detached < 20 * max(NEW.n, 100);
+  INSERT INTO __alkstore_forget_child(id)
+  SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100);
+  DELETE FROM __alkstore_batch WHERE id = NEW.id AND (SELECT done FROM alkstore_deleted);
+END;
+
+CREATE VIEW __alkstore_erase_settings(suffix, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_settings_call INSTEAD OF INSERT ON __alkstore_erase_settings
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_worker WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_activity WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_fired WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  DELETE FROM __alkstore_sweep_mark WHERE tenant = substr(NEW.suffix, 9);
+  DELETE FROM __alkstore_deletion_scan WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_erase_setting(kind, name, n)
+  SELECT kind, queue, NEW.n
+  FROM (
+    SELECT 'limit' AS kind, queue FROM __alkstore_queue_limit
+    UNION ALL SELECT 'setting', queue FROM __alkstore_queue_setting
+    UNION ALL SELECT 'pause', queue FROM __alkstore_paused_queue)
+  WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*'
+  ORDER BY kind = 'pause', kind, queue;
+  INSERT INTO alkstore_set_dead_notice(queue)
+  SELECT queue FROM __alkstore_queue_setting
+  WHERE substr(notice_queue, instr(notice_queue, '/tenant=')) = NEW.suffix AND (SELECT done FROM alkstore_deleted);
+END;
+
+CREATE VIEW __alkstore_erase_setting(kind, name, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_erase_setting_call INSTEAD OF INSERT ON __alkstore_erase_setting
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (NEW.kind <> 'limit' OR NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.name), NEW.n);
+  INSERT INTO alkstore_unschedule(name) SELECT NEW.name WHERE NEW.kind = 'schedule';
+  INSERT INTO __alkstore_store_limit(queue) SELECT NEW.name WHERE NEW.kind = 'limit';
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.name AND NEW.kind = 'setting';
+  DELETE FROM __alkstore_paused_queue WHERE queue = NEW.name AND NEW.kind = 'pause';
+END;
+
 CREATE VIEW alkstore_dead_jobs AS
 SELECT
   j.id AS job_id, j.queue, 'dead' AS state,
@@ -3016,6 +3383,87 @@ FROM (
     '[0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-]*' AS four_hex
   FROM __alkstore_dead_job);
 
+CREATE VIEW __alkstore_queue_spans(base, low, high) AS
+WITH RECURSIVE bound(low, high) AS (
+  SELECT NULL, ''
+  UNION ALL
+  SELECT high, (
+    SELECT max(name || char(1), iif(
+      instr(name, '/tenant='), substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
+    FROM (
+      SELECT min(queue) AS name FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_key INDEXED BY __alkstore_key_serial WHERE serial_key IS NOT NULL AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_batch INDEXED BY __alkstore_batch_queue WHERE queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue >= high)
+    ORDER BY name NULLS LAST LIMIT 1)
+  FROM bound WHERE high IS NOT NULL
+)
+SELECT CAST(substr(high, 1, length(high) - iif(substr(high, -1) = '>', 8, 1)) AS TEXT), low, high FROM bound WHERE low < high;
+
+CREATE VIEW alkstore_live_job_details AS
+WITH span AS MATERIALIZED (SELECT * FROM __alkstore_queue_spans)
+SELECT
+  s.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, iif(j.claim_expires_at IS NULL, 'pending', 'processing') AS state,
+  (SELECT l.condition FROM alkstore_jobs l WHERE l.job_id = j.id) AS condition,
+  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at,
+  j.claim_expires_at, j.retry_error,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM (
+  SELECT s.base, i.id, 1 AS ready FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_ready
+  WHERE i.ready = 1 AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, 0 FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_due
+  WHERE i.ready = 0 AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, -1 FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_expires
+  WHERE i.expires_at IS NOT NULL AND i.queue >= s.low AND i.queue < s.high AND i.ready = -1
+  UNION ALL
+  SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_key i INDEXED BY __alkstore_key_serial
+  WHERE i.serial_key IS NOT NULL AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_batch i INDEXED BY __alkstore_batch_queue
+  WHERE i.queue >= s.low AND i.queue < s.high
+    AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = i.id) IS NULL) s
+-- For an equality, SQLite might read the whole table to build a Bloom filter.
+CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready;
+
+CREATE VIEW alkstore_dead_job_details AS
+SELECT
+  j.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.retry_error,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key,
+  j.last_error, j.died_at, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = j.id) AS error_group
+FROM __alkstore_queue_spans s CROSS JOIN __alkstore_dead_job j INDEXED BY __alkstore_dead_job_queue_died
+WHERE j.max_attempts >= 0 AND j.queue >= s.low AND j.queue < s.high;
+
+CREATE VIEW alkstore_finished_job_details AS
+SELECT
+  j.job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT j.payload AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, iif(j.outcome = 'done', 'done', 'cancelled') AS outcome,
+  j.payload, j.attempt, j.worker_id, j.run_at, j.claimed_at, j.ended_at
+FROM __alkstore_queue_spans s CROSS JOIN __alkstore_attempt j INDEXED BY __alkstore_attempt_prune
+WHERE j.queue >= s.low AND j.queue < s.high AND j.payload IS NOT NULL;
+
 CREATE VIEW alkstore_queue_stats AS
 SELECT
   queue,
@@ -3037,7 +3485,8 @@ GROUP BY queue;
 
 CREATE VIEW alkstore_limits AS
 SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
-WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit);
+WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
+  AND coalesce(concurrency, rate) IS NOT NULL AND substr(queue, 1, 18) <> '__alkstore_shared_';
 
 CREATE VIEW alkstore_limit_usage AS
 SELECT
@@ -3050,7 +3499,26 @@ FROM (
       SELECT count(*) FROM json_each(l.held) h
       WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
     (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
-  FROM __alkstore_current_limits l, __alkstore_clock c);
+  FROM __alkstore_current_limits l, __alkstore_clock c
+  WHERE coalesce(l.concurrency, l.rate) IS NOT NULL AND substr(l.queue, 1, 18) <> '__alkstore_shared_');
+
+CREATE VIEW alkstore_shared_limits AS
+SELECT
+  queue, concurrency, rate, per_s, slots_in_use,
+  CASE WHEN (slots_in_use >= concurrency OR is_rate_used) AND EXISTS (
+    SELECT 1 FROM __alkstore_queues q
+    WHERE substr(q.queue, 1, instr(q.queue || '/tenant=', '/tenant=') - 1) = s.queue AND q.queue <> s.queue || '/tenant=__alkstore_notices'
+      AND (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(q.queue)))
+  THEN iif(slots_in_use >= concurrency, 'concurrency', 'rate') END AS held_by
+FROM (
+  SELECT
+    substr(l.queue, 19) AS queue, l.concurrency, l.rate, iif(l.rate IS NULL, NULL, l.per_s) AS per_s,
+    max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use
+  FROM __alkstore_queue_limit l, __alkstore_clock c
+  WHERE l.queue > '__alkstore_shared_' AND l.queue < '__alkstore_shared`') s;
 
 CREATE VIEW alkstore_queue_totals AS
 SELECT
@@ -3130,7 +3598,7 @@ WITH staff AS (
   SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
   FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
   GROUP BY queue)
-SELECT u.queue, l.concurrency, l.rate, l.per_s
+SELECT u.queue, l.concurrency, l.rate, l.per_s, 0 AS shared
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
 CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
 LEFT JOIN staff w ON w.queue = u.queue
@@ -3140,19 +3608,27 @@ WHERE u.has_backlog AND (
   OR u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
     OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
-    OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)));
+    OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)))
+UNION ALL
+SELECT l.queue, l.concurrency, l.rate, l.per_s, 1
+FROM alkstore_shared_limits l LEFT JOIN staff w ON w.queue = l.queue
+WHERE l.held_by = 'concurrency'
+  OR l.held_by = 'rate' AND (
+    w.queue IS NOT NULL OR l.queue NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
+    OR l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.processing > 0))
+  OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused);
 
 CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
     "__alkstore_activity", "__alkstore_attempt", "__alkstore_batch", "__alkstore_cancelled", "__alkstore_child",
-    "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_ended_batch",
-    "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
-    "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
-    "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
-    "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_swept", "__alkstore_trimmed",
-    "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_deleted",
+    "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
+    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
+    "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
+    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting",
+    "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_batch_nested",
     "__alkstore_batch_queue", "__alkstore_child_parent", "__alkstore_dead_job_died", "__alkstore_dead_job_prune",
@@ -3161,78 +3637,90 @@ FROM json_each('{
     "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys", "__alkstore_add_receipt",
-    "__alkstore_admit", "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts", "__alkstore_batch_move",
-    "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch",
-    "__alkstore_cancellable", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
-    "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_name",
-    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
-    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
-    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_current_limits",
-    "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_discard", "__alkstore_doctor_schedules",
-    "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
-    "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held",
-    "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
-    "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-    "__alkstore_jobs_by_serial_key", "__alkstore_mark_batch", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to",
-    "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
+    "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts",
+    "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_cancel",
+    "__alkstore_cancel_batch", "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar",
+    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval",
+    "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option",
+    "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name",
+    "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim",
+    "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits",
+    "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_discard",
+    "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_erase_after",
+    "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings",
+    "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+    "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues",
+    "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+    "__alkstore_mark_batch", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of",
+    "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
     "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
-    "__alkstore_prune_locks", "__alkstore_queues", "__alkstore_record_admitted", "__alkstore_record_attempt",
-    "__alkstore_record_skips", "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release",
-    "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_schedule", "__alkstore_schedule_clocks",
-    "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
-    "__alkstore_settle", "__alkstore_skip_until", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_swept_with",
-    "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack",
-    "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children",
-    "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_out",
+    "__alkstore_prune_locks", "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+    "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_refuse_payload",
+    "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_scan",
+    "__alkstore_save_schedule", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+    "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+    "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take",
+    "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
+    "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_batches",
+    "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_out",
     "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed",
-    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_jobs", "alkstore_discard",
-    "alkstore_doctor", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-    "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
-    "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_locks", "alkstore_messages",
+    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs",
+    "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events",
+    "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules",
+    "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+    "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
     "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-    "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_queue_settings", "alkstore_queue_stats",
-    "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
-    "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
-    "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-    "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit",
-    "alkstore_set_schedule", "alkstore_settle_batch", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-    "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
-    "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+    "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+    "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule",
+    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
+    "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+    "alkstore_shared_limits", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
+    "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
+    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
-    "__alkstore_add_receipt_call", "__alkstore_admit_call", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter",
-    "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call", "__alkstore_bury_call",
-    "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job",
-    "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
-    "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
-    "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call",
-    "__alkstore_check_outcome_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
-    "__alkstore_check_request_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call",
-    "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
-    "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_discard_call", "__alkstore_discard_check",
-    "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
-    "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
-    "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_add_receipt_call", "__alkstore_admit_call", "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel",
+    "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
+    "__alkstore_bury_call", "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call",
+    "__alkstore_cancel_job", "__alkstore_charge_limit_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
+    "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call",
+    "__alkstore_check_keys_call", "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
+    "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
+    "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
+    "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call",
+    "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_count_deleted_call",
+    "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_discard_call",
+    "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_enqueue_call",
+    "__alkstore_enqueue_check", "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+    "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
+    "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call",
+    "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
     "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
     "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call", "__alkstore_key_dead",
     "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
     "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call", "__alkstore_move_call", "__alkstore_move_to_call",
-    "__alkstore_notify_call", "__alkstore_offer_call", "__alkstore_offer_named", "__alkstore_offer_once_call",
-    "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
-    "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
-    "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
-    "__alkstore_record_skips_call", "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call",
-    "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
-    "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
-    "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
-    "__alkstore_save_offset_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+    "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
+    "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
+    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+    "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+    "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
+    "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
+    "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
+    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
+    "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
+    "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_save_offset_call",
+    "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
     "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
     "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
-    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_settle_batch_ack",
-    "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-    "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
-    "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_take_call", "__alkstore_take_over_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
+    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
+    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
+    "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
+    "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call",
     "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
     "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }') kind, json_each(kind.value) name
@@ -3316,6 +3804,9 @@ work AS MATERIALIZED (
   GROUP BY queue, condition, worker_id, silent
 ),
 held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
+sharing AS (
+  SELECT queue FROM work WHERE base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices'
+),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
     (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
@@ -3329,6 +3820,7 @@ backlog AS (
     CASE
       WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN queue IN (SELECT queue FROM sharing) THEN 'held by limit shared'
       WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
@@ -3337,7 +3829,8 @@ backlog AS (
   FROM work WHERE condition IN ('ready', 'lapsed')
 ),
 behind AS MATERIALIZED (
-  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, replace(state, ' tenant', '') AS finding
+  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, state = 'held by limit shared' AS shared,
+    replace(replace(state, ' tenant', ''), ' shared', '') AS finding
   FROM (
     SELECT
       base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
@@ -3345,16 +3838,21 @@ behind AS MATERIALIZED (
     FROM backlog GROUP BY 1, 2, 3)
   GROUP BY base, state
 ),
+flood AS MATERIALIZED (
+  SELECT * FROM (
+    SELECT queue, base, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base) AS total
+    FROM backlog WHERE state = 'falls behind' GROUP BY queue)
+  WHERE queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+    AND since < (SELECT now FROM __alkstore_clock) - 300
+),
 errors AS (
   SELECT
     substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id,
-    sum(instr(d.queue, '/tenant=') > 0) AS of_tenants
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
 dead AS MATERIALIZED (
-  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs,
-    sum(of_tenants) AS of_tenants
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
   FROM errors
   GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
 ),
@@ -3363,6 +3861,11 @@ recorded(queue) AS (
   UNION ALL
   SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
   FROM recorded r WHERE r.queue IS NOT NULL
+),
+ended(queue) AS (
+  SELECT min(queue) FROM __alkstore_ended_batch
+  UNION ALL
+  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -3385,18 +3888,28 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
     'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
       || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
-  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300
+  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300 AND queue NOT IN (SELECT base FROM flood)
+  UNION ALL
+  SELECT
+    'warning', 'flooding tenant', queue, since, 'behind: one tenant has ' || jobs || ' of the ' || total || ' jobs that are ready to run',
+    'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+      || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
+        'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
+      || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+  FROM flood
   UNION ALL
   SELECT
     'notice', finding, queue, since,
-    'held by its limit of ' || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+    iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+      || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
       || coalesce(rate || ' per ' || CASE per_s
         WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
       || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM ' || iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits') || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
-      || 'INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES (%quoted, '
+    'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+      || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+      || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
       || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
+  FROM behind JOIN held USING (queue, shared), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
   UNION ALL
   SELECT
     'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
@@ -3422,10 +3935,13 @@ found(severity, finding, subject, since, detail, remedy) AS (
       || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
       || '  -- then sweep the queue regularly'
   FROM (
-    SELECT
-      substr(r.queue, 1, instr(r.queue || '/tenant=', '/tenant=') - 1) AS queue,
-      min((SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue)) AS since
-    FROM recorded r GROUP BY 1), __alkstore_clock
+    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+    FROM (
+      SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+      FROM recorded r
+      UNION ALL
+      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e)
+    GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL
   SELECT
@@ -3453,25 +3969,23 @@ found(severity, finding, subject, since, detail, remedy) AS (
     'warning', 'dead letters', queue, NULL,
     sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
       || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
-    replace(
-      'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
-        || 'FROM alkstore_dead_jobs WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete '
-        || 'them): INSERT INTO alkstore_revive(queue, job_id) SELECT queue, job_id FROM alkstore_dead_jobs WHERE queue = %quoted;',
-      'WHERE queue', iif(sum(of_tenants), 'WHERE substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'WHERE queue'))
+    'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
+      || 'FROM alkstore_dead_job_details WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete them): '
+      || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;'
   FROM dead WHERE NOT is_over GROUP BY queue
   UNION ALL
   SELECT
     'warning', 'lost workers', queue, min(since),
     'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    iif(sum(unheld) = 0,
-      'SELECT * FROM alkstore_limits WHERE '
-        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue')
+    iif(sum(unheld) = 0 OR sum(unshared) = 0,
+      iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
+        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
         || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
     SELECT
       base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
-      sum(work.queue <> base) AS of_tenants
+      sum(work.queue NOT IN (SELECT queue FROM sharing)) AS unshared, sum(work.queue <> base) AS of_tenants
     FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
@@ -3511,7 +4025,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
 ),
 marked AS MATERIALIZED (
   SELECT *, iif(
-    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel'), instr(subject, '/tenant='), 0) AS tenant_at
+    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
+    instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.
