@@ -83,7 +83,7 @@ lint: venv ## Run the linters and the type checker
 build: ## Build the single-file installers and migrations as build/alkstore-*.sql
 	@$(CHECK_PYTHON)
 	rm -rf build/extension  # may contain files of another version
-	PYTHONPATH=python $(PYTHON) -B -c 'import alkstore.engines.installers as i; i.write_files(i.Path("build"))'
+	PYTHONPATH=python $(PYTHON) -B -c 'import alkstore.ops.artifacts as i; i.write_files(i.Path("build"))'
 
 install: ## Install the PostgreSQL extension files (options: PG_CONFIG=..., DESTDIR=...)
 install uninstall: build

@@ -42,6 +42,7 @@ def main() -> int:
         *(f"sql/{text}" for text in expected_objects.check(SQL)),
         *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
+        *(f"python/alkstore: {text}" for text in layers.check_size(layers.PACKAGE)),
     ]
     try:
         problems += [f"sql/postgres: {text}" for text in missing_steps()]

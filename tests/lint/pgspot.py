@@ -15,7 +15,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-from alkstore.engines.installers import compose, compose_extension
+from alkstore.engines.installers import compose
+from alkstore.ops.artifacts import compose_extension
 from tests.lint.postgres import without_meta_commands
 
 PINNED = "SET search_path = pg_catalog, pg_temp"

@@ -7,8 +7,7 @@ SQLite it would also keep all other writers waiting until it ends.
 from __future__ import annotations
 
 import time
-from collections.abc import Callable, Iterable, Iterator, Sized
-from itertools import islice
+from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from ..errors import Busy
@@ -103,20 +102,3 @@ def all_steps(calls: Calls, step: Step, tx: object, busy: str, scans: bool) -> O
     if tx is not None:
         return Call("", (), len, tx, in_tx)
     return lambda execute: sum(map(checked, in_steps(calls, execute, step)))
-
-
-def change_in_batches(
-    calls: Calls, items: Iterable[T], change: Callable[[list[T]], Sized]
-) -> Iterator[int]:
-    """Call `change` for each batch of `items`, and yield how many results it returned."""
-    remaining = iter(items)
-    pending: list[T] = []  # kept until their batch succeeds, because it may be repeated
-
-    def batch(n: int) -> tuple[int, int]:
-        pending.extend(islice(remaining, max(0, n - len(pending))))
-        sent = pending[:n]
-        changed = change(sent)
-        del pending[:n]
-        return len(sent), len(changed)
-
-    return (count for _, count in in_batches(calls, batch, lambda counts: counts[0]))

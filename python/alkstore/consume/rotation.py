@@ -6,9 +6,9 @@ import logging
 import time
 from bisect import bisect_left, insort
 from collections import OrderedDict, defaultdict
-from collections.abc import Container, Iterable, Sequence
+from collections.abc import Container, Iterable
 from itertools import chain, count, islice
-from math import ceil, inf
+from math import inf
 from operator import attrgetter
 
 from ..calls import FETCH_BYTES
@@ -19,12 +19,7 @@ from .maintenance import QueueActivity
 
 log = logging.getLogger("alkstore")
 
-# Each claim and each batch of acks has a fixed cost, equal to that of about twenty jobs. While jobs
-# are short enough to be prefetched, queues with a backlog therefore take turns at claims of at
-# least this size, instead of all getting a few jobs in every round. The turns are shorter if the
-# handlers would otherwise need more than ROTATION_S to get to every queue.
-_MIN_BATCH = 110
-ROTATION_S = 1.0
+ROTATION_S = 1.0  # how often each due queue should get a turn
 _MAX_UPCOMING = 64  # a round considers this many queues of a group, which bounds its work
 _MAX_OWED = 250  # jobs; a group that has fallen further behind does not catch up
 _MAX_HOLD_S = 1.0  # a tenant's `next_due` may be later than the opening of the shared limit
@@ -269,57 +264,3 @@ class Rotation:
         group.jobs = start + (jobs or (1 / 8 if has_more else 1))  # empty claims take time too
         if int(group.jobs) > int(start):
             group.served_at = now
-
-
-def divide(
-    wanted: int, free: int, due: Sequence[Claimer], starts: float
-) -> dict[Claimer, tuple[int, int]]:
-    """Divide the wanted jobs and the free handlers among the first queues, as `n` and `capacity`.
-
-    `starts` is the number of jobs that the handlers start in ROTATION_S.
-    """
-    if len(due) == 1 and len(due[0].group.due) <= 1:
-        return {due[0]: (wanted, min(wanted, free))}
-    groups: defaultdict[Group, list[Claimer]] = defaultdict(list)
-    for claimer in due:
-        groups[claimer.group].append(claimer)
-    is_prefetching, starts, now = wanted > free, starts / len(groups), time.monotonic()
-    first, *others = groups
-    owed = 0
-    if others and len(first.due) > 1:
-        owed = max(0, min(int(others[0].jobs - first.jobs), wanted - len(groups)))
-    backlogs = [len(queues) > 1 or queues[0].has_backlog for queues in groups.values()]
-    totals = _split(wanted - owed, backlogs, starts, is_prefetching)
-    totals[0] += owed
-    shares: dict[Claimer, int] = {}
-    for (group, queues), total in zip(groups.items(), totals, strict=False):
-        size = len(group.due)
-        # Short turns keep the first tenants from taking all that a shared limit allows.
-        most = max(1, group.allowance(now) // (4 * size)) if size > 1 else total
-        backlogs = [claimer.has_backlog for claimer in queues]
-        sizes = _split(total, backlogs, min(most, starts / size), is_prefetching)
-        shares.update((each, min(n, most)) for each, n in zip(queues, sizes, strict=False))
-    divided = {}
-    for position, (claimer, n) in enumerate(shares.items()):
-        capacity = min(n, ceil(free / (len(shares) - position))) if is_prefetching else n
-        divided[claimer] = (n, capacity)
-        free -= capacity
-    return divided
-
-
-def _split(wanted: int, backlogs: list[bool], turn: float, is_prefetching: bool) -> list[int]:
-    """Split jobs among the first groups or queues. The others come first in the next round."""
-    takes_turns = is_prefetching or len(backlogs) > wanted  # fewer and larger claims cost less
-    batch = max(1, min(_MIN_BATCH, ceil(turn))) if takes_turns else 1
-    shares: list[int] = []
-    for has_backlog in backlogs:
-        if wanted <= 0:
-            break
-        shares.append(min(batch if has_backlog else 1, wanted))
-        wanted -= shares[-1]
-    takers = [i for i in range(len(shares)) if is_prefetching and backlogs[i]] or range(len(shares))
-    for position, taker in enumerate(takers):
-        extra = ceil(wanted / (len(takers) - position))
-        shares[taker] += extra
-        wanted -= extra
-    return shares

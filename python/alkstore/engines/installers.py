@@ -1,4 +1,4 @@
-"""Composes the installers from the SQL files: as scripts, migrations and extension files."""
+"""Composes the installers from the SQL files: as scripts and as migrations."""
 
 from __future__ import annotations
 
@@ -20,25 +20,6 @@ SCHEMA_VERSION: str = re.findall(
 
 #: The oldest schema that has every call and column that this package uses.
 OLDEST_SCHEMA = "0.14.0"
-
-# All earlier releases. PostgreSQL needs an extension upgrade script named after each.
-_EARLIER_RELEASES = [
-    "0.1.0",
-    "0.2.0",
-    "0.3.0",
-    "0.4.0",
-    "0.4.1",
-    "0.5.0",
-    "0.6.0",
-    "0.7.0",
-    "0.8.0",
-    "0.8.1",
-    "0.9.0",
-    "0.10.0",
-    "0.11.0",
-    "0.12.0",
-    "0.13.0",
-]
 
 # Matches the schema name as an identifier, or in a literal that names the schema or one of its
 # objects. It also matches comments and other literals, so that `_mark_schema` can skip them whole.
@@ -112,27 +93,6 @@ def compose(engine: str, sql: Path) -> str:
         "-- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.\n"
         f"{text}"
     )
-
-
-def compose_extension(sql: Path) -> str:
-    """Return the installer as the script for CREATE EXTENSION and ALTER EXTENSION … UPDATE."""
-    version_check, schema, *rest = _postgres_parts(sql)
-    # An error message quotes the whole statement, so the checks that can refuse the installation
-    # get a short statement of their own.
-    blocks = [_postgres_installer(sql, [version_check, *parts]) for parts in ([schema], rest)]
-    script = _read(sql / "postgres/extension.sql").replace("{version}", SCHEMA_VERSION)
-    return script.replace(
-        "-- {installer}\n", "\n".join(block[block.index("DO ") :] for block in blocks)
-    )
-
-
-def extension_files() -> dict[str, str]:
-    """The files of the PostgreSQL extension, by name."""
-    control = _read(_SQL / "postgres/alkstore.control").replace("{version}", SCHEMA_VERSION)
-    files = {"alkstore.control": control, "Makefile": _read(_SQL / "postgres/extension.mk")}
-    for earlier in ["", *(f"{version}--" for version in _EARLIER_RELEASES)]:
-        files[f"alkstore--{earlier}{SCHEMA_VERSION}.sql"] = compose_extension(_SQL)
-    return files
 
 
 def inspection_query() -> str:
@@ -230,15 +190,3 @@ def _escape_string(text: str) -> str:
         return f"\\x{code:02x}" if code < 0x80 else f"\\U{code:08x}"
 
     return "E'" + _UNSAFE.sub(escape, text).replace("'", "''") + "'"
-
-
-def write_files(directory: Path) -> None:
-    """Write the installers, migrations and extension files, for `make build`."""
-    files = {f"extension/{name}": text for name, text in extension_files().items()}
-    for engine in ENGINES:
-        files[f"alkstore-{engine}.sql"] = installer(engine)
-        files[f"alkstore-{engine}-migration.sql"] = migration_script(engine)
-    for name, text in files.items():
-        file = directory / name
-        file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_text(text, encoding="utf-8")

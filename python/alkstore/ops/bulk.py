@@ -7,7 +7,7 @@ import time
 import zlib
 from array import array
 from base64 import urlsafe_b64decode, urlsafe_b64encode
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import closing, contextmanager, suppress
 from dataclasses import dataclass, replace
 from functools import partial
@@ -16,7 +16,7 @@ from operator import itemgetter
 from tempfile import SpooledTemporaryFile
 from typing import IO, NamedTuple, TypeAlias, TypeVar
 
-from ..calls import batches
+from ..calls import Calls, batches
 from ..calls.arguments import queue_argument, short_repr
 from ..calls.transaction import Transaction
 from ..errors import InvalidOption
@@ -314,7 +314,7 @@ def _in_batches(
                 return change(batch, tx)
         return []
 
-    return batches.change_in_batches(store._calls, items, commit)
+    return change_in_batches(store._calls, items, commit)
 
 
 def _change(
@@ -441,3 +441,20 @@ def sorted_ids(job_ids: Iterable[int], *, descending: bool) -> Iterator[int]:
         scratch.executemany("INSERT OR IGNORE INTO job VALUES (?)", zip(job_ids))
         rows = scratch.execute(f"SELECT id FROM job ORDER BY id {'DESC' if descending else 'ASC'}")
         yield from (job_id for (job_id,) in rows)
+
+
+def change_in_batches(
+    calls: Calls, items: Iterable[T], change: Callable[[list[T]], Sized]
+) -> Iterator[int]:
+    """Call `change` for each batch of `items`, and yield how many results it returned."""
+    remaining = iter(items)
+    pending: list[T] = []  # kept until their batch succeeds, because it may be repeated
+
+    def batch(n: int) -> tuple[int, int]:
+        pending.extend(islice(remaining, max(0, n - len(pending))))
+        sent = pending[:n]
+        changed = change(sent)
+        del pending[:n]
+        return len(sent), len(changed)
+
+    return (count for _, count in batches.in_batches(calls, batch, lambda counts: counts[0]))

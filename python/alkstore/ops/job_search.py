@@ -69,7 +69,7 @@ class JobFilter:
     error: str | None = None  # a part of last_error or retry_error
     # `task` also matches the part of a name after a dot. A cursor's checksum covers the repr.
     short_task: bool = field(default=False, repr=False)
-    tenant: str | None = None  # the exact name
+    tenant: str | None = field(default=None, repr=False)  # the exact name
 
     def __post_init__(self) -> None:
         if self.condition is not None and self.condition not in CONDITIONS:
@@ -163,6 +163,8 @@ def find_jobs(
     at_least(1, "limit", limit)
     deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
     order, search = JobOrder(views, filter), f"{views.is_postgres} {filter!a}"
+    if filter.tenant is not None:  # it is not in the repr, so that older cursors stay valid
+        search += ascii(filter.tenant)
     position = None if after is None else decode(after, search)
     if position is not None and not order.is_valid(position):
         raise invalid_cursor(after)

@@ -18,7 +18,7 @@ from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimers, Reply
 from ..consume.maintenance import Maintenance
-from ..consume.rotation import ROTATION_S, Claimer, divide
+from ..consume.rotation import ROTATION_S, Claimer
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
 from ..engines.wakeup import Wakeup
@@ -32,6 +32,7 @@ from .handlers import Routes
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
 from .outcomes import Outcome, encode, outcome_of_failure
+from .shares import divide
 from .state import Caller, Settings, Shutdown
 from .sweeper import Sweeper
 from .time_limits import TimeLimits

@@ -10,6 +10,7 @@ import pytest
 
 import alkstore
 from alkstore.calls import batches, postgres, sqlite
+from alkstore.ops.bulk import change_in_batches
 from tests.python.helpers.batches import (
     bury,
     dead_ids,
@@ -122,7 +123,7 @@ def test_a_batch_that_times_out_is_repeated_smaller_without_losing_ids(monkeypat
         sent.extend(job_ids)
         return job_ids
 
-    assert list(batches.change_in_batches(postgres, range(25), make)) == [2] * 12 + [1]
+    assert list(change_in_batches(postgres, range(25), make)) == [2] * 12 + [1]
     assert sent == list(range(25))
 
 

@@ -13,13 +13,14 @@ from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.maintenance import QueueActivity
-from alkstore.consume.rotation import Claimer, Group, Rotation, divide
+from alkstore.consume.rotation import Claimer, Group, Rotation
 from alkstore.worker import completer, dispatcher
 from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
 from alkstore.worker.dispatcher import Dispatcher
 from alkstore.worker.in_flight import InFlight
 from alkstore.worker.outcomes import Outcome
+from alkstore.worker.shares import divide
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     LONG_S,
