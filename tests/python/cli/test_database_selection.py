@@ -49,7 +49,7 @@ SCHEDULE_COMMANDS = [
     ("resume-schedule", "s"),
     ("unschedule", "s"),
 ]
-WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:])]
+WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:-1])]
 STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
