@@ -179,8 +179,8 @@ SQLITE = {
     ),
     "a suspected poison job is claimed with others": ("min(max(position - 1, 1))", "NEW.n"),
     "retention a second short": (
-        "prune_at < NEW.now\n  LIMIT",
-        "prune_at <= NEW.now\n  LIMIT",
+        "dead_job_prune WHERE queue = w.upcoming AND prune_at < NEW.now",
+        "dead_job_prune WHERE queue = w.upcoming AND prune_at <= NEW.now",
     ),
     "release costs an attempt": ("released = released + 1", "released = released"),
     "backoff from zero": ("(cap + 1) / 2 + (random()", "(random()"),
@@ -214,8 +214,10 @@ SQLITE = {
         "AND (NEW.outbox IS NOT NULL OR queue = NEW.queue));",
     ),
     "sweep of messages reaches into the queue of that name": (
-        "(queue, mark, n, now)\n  SELECT coalesce('__alkstore_outbox_' || NEW.outbox,",
-        "(queue, mark, n, now)\n  SELECT coalesce(NEW.outbox,",
+        # The mark must change with the queue, or the walk over the tenants never ends.
+        "'__alkstore_outbox_' || NEW.outbox, NEW.queue),\n"
+        "    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) || '/tenant='",
+        "NEW.outbox, NEW.queue), coalesce(NEW.outbox, NEW.queue) || '/tenant='",
     ),
     "queue calls accept reserved names": (
         "WHERE substr(NEW.name, 1, 11) = '__alkstore_';",

@@ -337,6 +337,11 @@ class Fuzzer:
         """
         raise NotImplementedError
 
+    def inspect(self) -> tuple[set[str], list[str]]:
+        """Return the state and, if the statement changed it, the invalid values in it."""
+        after = self.state()
+        return after, list(invariant_violations(self.driver)) if after != self.before else []
+
     def state(self) -> set[str]:
         """Return the rows of the tables as strings, in a form that preserves value types."""
         raise NotImplementedError
@@ -375,7 +380,7 @@ class PostgresFuzzer(Fuzzer):
                 had_effect = rows != [(0, True)]
             # These calls can change something without returning a row.
             had_effect |= bool(re.search(r"alkstore\.(check_in|find_claims)\(", statement))
-            after, invalid = self.state(), list(invariant_violations(self.driver))
+            after, invalid = self.inspect()
         except psycopg.Error as error:
             connection.execute("ROLLBACK")
             return False, f"{error.sqlstate} {error}", self.state(), []
@@ -443,7 +448,7 @@ class SqliteFuzzer(Fuzzer):
             had_effect, error = bool(connection.execute(statement).fetchall()), None
         except sqlite3.Error as caught:
             had_effect, error = False, str(caught)
-        after, invalid = self.state(), list(invariant_violations(self.driver))
+        after, invalid = self.inspect()
         connection.execute("ROLLBACK TO one")
         connection.execute("RELEASE one")
         if (

@@ -28,7 +28,7 @@ MIXED_WEIGHTS = {
     "cancel": 2, "cancel_claimed": 2, "revive": 12, "discard": 2, "pause_or_resume": 1,
     "sweep_expired": 3, "sweep_in_batches": 3,
     "set_limit": 2, "set_prefix_limit": 2, "set_history": 2, "set_dead_notice": 2, "get_history": 1,
-    "is_notice": 2, "set_shared_limit": 2, "erase_tenant": 2, "purge_history": 1,
+    "is_notice": 2, "set_shared_limit": 2, "erase_tenant": 1, "purge_history": 1,
     "read_job_details": 2,
     "schedule": 1, "set_schedule": 3, "extend_calendar": 1, "unschedule": 1, "fire_schedules": 1,
     "trigger_schedule": 3, "trigger_run": 3, "pause_or_resume_schedule": 1, "reach_boundary": 2,
@@ -46,6 +46,7 @@ FIRST_STEPS = (
     "set_shared_limit",
     "set_schedule",
 )
+LAST_STEPS = ("erase_tenant",) * 2  # By then, the jobs have had the most features.
 STEPS_PER_RUN = 125
 MAX_LIVE = 10  # Leaves room for a batch beside notices and scheduled jobs.
 
@@ -96,7 +97,8 @@ class MixedMachine(StateMachine):
     def run(self, seed: int) -> None:
         rng = Random(seed)
         self.log_step(f"seed {seed}")
-        for weights in [{name: 1} for name in FIRST_STEPS] + [MIXED_WEIGHTS] * STEPS_PER_RUN:
+        first, last = ([{name: 1} for name in names] for names in (FIRST_STEPS, LAST_STEPS))
+        for weights in first + [MIXED_WEIGHTS] * STEPS_PER_RUN + last:
             self.step(rng, weights)
             for id, job in (self.model.live | self.model.dead).items():
                 self.features[id] |= {n for n, has in FEATURES.items() if has(self.model, job)}
