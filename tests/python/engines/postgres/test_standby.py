@@ -69,6 +69,7 @@ def fill(store: Store, pair: Pair) -> None:
     store.set_schedule("calendar", "daily", "fired", 1, run_times=days)
     store.acquire_lock("l", "me", 60)
     store.queue("limited").set_limit(rate=1)
+    store.queue("limited").set_shared_limit(rate=1)
     store.queue("shared").tenant("acme").enqueue(1)
     recorded = store.queue("recorded")
     recorded.set_history(60)
