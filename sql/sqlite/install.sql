@@ -72,6 +72,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/history.sql
 .read sql/sqlite/queue/children.sql
 .read sql/sqlite/queue/batch_records.sql
+.read sql/sqlite/queue/progress.sql
 .read sql/sqlite/queue/notices.sql
 .read sql/sqlite/queue/bury.sql
 .read sql/sqlite/queue/pause.sql
@@ -138,6 +139,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/dead_jobs.sql
 .read sql/sqlite/ops/jobs.sql
 .read sql/sqlite/ops/batches.sql
+.read sql/sqlite/ops/status.sql
 .read sql/sqlite/ops/job_order.sql
 .read sql/sqlite/ops/error_groups.sql
 .read sql/sqlite/ops/job_details.sql

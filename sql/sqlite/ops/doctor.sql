@@ -123,6 +123,12 @@ ended(queue) AS (
   UNION ALL
   SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
 ),
+reported(queue) AS (
+  SELECT min(queue) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL
+  UNION ALL
+  SELECT (SELECT min(queue) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
+  FROM reported r WHERE r.queue IS NOT NULL
+),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
@@ -196,7 +202,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
       FROM recorded r
       UNION ALL
-      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e)
+      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
+      UNION ALL
+      SELECT queue, (SELECT min(prune_at) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
+      FROM reported r)
     GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL

@@ -1,5 +1,6 @@
 -- Deduplication (unique_key) and serial execution (serial_key). The keys are stored in a separate table, by job ID, so that
--- they add no columns or indexes to jobs that do not use them. Notices and the jobs of a batch also have a row there.
+-- they add no columns or indexes to jobs that do not use them. Notices, the jobs of a batch, and jobs with progress or a result
+-- also have a row there.
 --
 -- unique_key: at most one job per key is waiting for its first claim. Enqueue checks only the newest job with the key, because
 -- a job is added only after the previous one was claimed or has expired.

@@ -1,0 +1,66 @@
+-- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. A job that was acked or cancelled
+-- has a row only while its queue keeps history. Without a row the job is unknown: it may have ended, been discarded, or
+-- never have existed.
+--
+-- - `job_id`, `queue`: the job.
+-- - `state`: `waiting` (pending, or its lease has expired), `running`, `dead`, `succeeded` or `cancelled`.
+-- - `attempts`: the latest attempt number.
+-- - `created_at`, `run_at`: when the job was enqueued and was due. `created_at` can be NULL after an ack or a cancel.
+-- - `started_at`, `ended_at`: when the current or final claim was made (NULL while pending), and when the job ended.
+-- - `error`: the latest stored error, which can be that of an earlier attempt.
+-- - `progress`: the JSON given to `alkstore_set_progress`.
+-- - `result`, `result_error`: the values that the acked attempt gave to `alkstore_set_result`.
+-- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: the job's row in `alkstore_batches`, or NULL.
+--
+-- Example:
+--   SELECT state, progress, result, error FROM alkstore_status WHERE job_id = 1;
+
+-- Each column has the same affinity in all four parts, so that SQLite flattens the view (see jobs.sql). The unary plus signs also
+-- keep a filter on the queue from choosing an index.
+CREATE VIEW IF NOT EXISTS alkstore_status AS
+SELECT
+  s.job_id, s.queue, s.state, s.attempts, s.created_at, s.run_at, s.started_at, s.ended_at,
+  coalesce(s.error, (
+    SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
+    WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS error,
+  (SELECT r.progress FROM __alkstore_report r WHERE r.id = s.job_id) AS progress,
+  (SELECT r.result FROM __alkstore_report r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
+  (SELECT r.result_error FROM __alkstore_report r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
+  (SELECT b.state FROM alkstore_batches b WHERE b.job_id = s.job_id) AS batch_state,
+  (SELECT b.total FROM alkstore_batches b WHERE b.job_id = s.job_id) AS total,
+  (SELECT b.remaining FROM alkstore_batches b WHERE b.job_id = s.job_id) AS remaining,
+  (SELECT b.succeeded FROM alkstore_batches b WHERE b.job_id = s.job_id) AS succeeded,
+  (SELECT b.dead FROM alkstore_batches b WHERE b.job_id = s.job_id) AS dead,
+  (SELECT b.cancelled FROM alkstore_batches b WHERE b.job_id = s.job_id) AS cancelled
+FROM (
+  SELECT
+    id AS job_id, +queue AS queue, iif(claim_expires_at >= (SELECT now FROM __alkstore_clock), 'running', 'waiting') AS state,
+    attempts, created_at, run_at, claimed_at AS started_at, CAST(NULL AS INTEGER) AS ended_at, retry_error AS error
+  FROM __alkstore_job_2
+  UNION ALL
+  SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
+  UNION ALL
+  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, error FROM __alkstore_report WHERE state IS NOT NULL
+  UNION ALL
+  SELECT
+    job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error
+  FROM __alkstore_attempt f INDEXED BY __alkstore_attempt_job
+  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_report r WHERE r.id = f.job_id)) s;
+
+-- alkstore_child_results: Lists the kept results of the acked direct children of a parent that is in `alkstore_batches`.
+-- Filter it by `parent_id`. A child with neither a result nor a result error is not listed.
+--
+-- - `parent_queue`, `parent_id`: the parent.
+-- - `job_id`, `queue`: the child.
+-- - `result`, `result_error`: the values that the child gave to `alkstore_set_result`.
+--
+-- Example:
+--   SELECT job_id, result FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+
+-- The parent's queue is looked up and not stored with the child, where it would outlast the erasure of the parent's tenant.
+CREATE VIEW IF NOT EXISTS alkstore_child_results AS
+SELECT
+  (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
+  r.result, r.result_error
+FROM __alkstore_report r INDEXED BY __alkstore_report_parent
+WHERE r.parent_id IS NOT NULL AND parent_queue IS NOT NULL;

@@ -1,0 +1,155 @@
+-- alkstore_set_progress: Stores the progress of a claimed job, which `alkstore_status` shows. Later attempts can read it,
+-- so it also serves as a checkpoint. It does not extend the lease. The value is deleted with the job, unless the queue
+-- records history when the job is acked or cancelled.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `progress`: JSON text of at most 8192 bytes. NULL (the default) clears the progress.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
+--   INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('emails', 1, 1, '{"sent": 40}') RETURNING job_id;
+
+-- Changes: both calls in this file change __alkstore_report and __alkstore_key. As for a batch (children.sql), the job gets a row
+-- in __alkstore_key, whose trigger ends the report.
+
+-- One row for each job that has set progress or a result, or that was cancelled without a valid claim while its queue recorded
+-- history. The columns from `state` to `error` are filled in when the job ends and the row is kept.
+--
+--   result_attempt  The attempt that staged `result` and `result_error`.
+--   state           NULL while the job is live or dead, and then succeeded or cancelled.
+--   parent_id       The parent of an acked child that has a result or a result_error.
+CREATE TABLE IF NOT EXISTS __alkstore_report (
+  id             INTEGER PRIMARY KEY,
+  queue          TEXT NOT NULL,
+  result_attempt INTEGER,
+  state          TEXT,
+  parent_id      INTEGER,
+  attempts       INTEGER,
+  created_at     INTEGER,
+  run_at         INTEGER,
+  started_at     INTEGER,
+  ended_at       INTEGER,
+  prune_at       INTEGER,
+  error          TEXT,
+  progress       TEXT,
+  result_error   TEXT,
+  result         TEXT
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_report_prune ON __alkstore_report (queue, prune_at) WHERE prune_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS __alkstore_report_parent ON __alkstore_report (parent_id) WHERE parent_id IS NOT NULL;
+
+CREATE VIEW IF NOT EXISTS alkstore_set_progress(queue, job_id, attempt, progress) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_progress_call INSTEAD OF INSERT ON alkstore_set_progress
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the progress is larger than the limit of 8192 bytes')
+  WHERE length(CAST(NEW.progress AS BLOB)) > 8192;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_report(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
+END;
+
+-- alkstore_set_result: Stages the result of a claimed job. `alkstore_status` shows it once the same attempt has been acked,
+-- for as long as the queue keeps its history. The queue must record history. A later call replaces both values.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `result`: JSON text of at most 1048576 bytes, or NULL (the default) for no result.
+-- - `error`: a message that says why there is no result, shown as `result_error`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('emails', 86400);
+--   INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
+CREATE VIEW IF NOT EXISTS alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- The error is converted to text as in fail.sql.
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_result_call INSTEAD OF INSERT ON alkstore_set_result
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the result is larger than the limit of 1048576 bytes')
+  WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
+  WHERE coalesce(
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_report(id, queue, value, result_attempt, error)
+  VALUES (
+    NEW.job_id, NEW.queue, NEW.result, NEW.attempt,
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
+END;
+
+-- Stores `value` as the result of `result_attempt`, or as the progress if that is NULL. A REAL is printed as in core/payload.sql.
+CREATE VIEW IF NOT EXISTS __alkstore_save_report(id, queue, value, result_attempt, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_report_call INSTEAD OF INSERT ON __alkstore_save_report
+BEGIN
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  INSERT INTO __alkstore_report(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_report SET
+    result_attempt = coalesce(NEW.result_attempt, result_attempt),
+    result_error = iif(NEW.result_attempt IS NULL, result_error, NEW.error),
+    (progress, result) = (
+      SELECT iif(NEW.result_attempt IS NULL, body, progress), iif(NEW.result_attempt IS NULL, result, body)
+      FROM (
+        SELECT iif(typeof(NEW.value) = 'real', (
+          SELECT printf(
+            CASE NEW.value WHEN round(NEW.value) THEN '%d' WHEN round(NEW.value * s) / s THEN '%.15g' ELSE '%!.17g' END, NEW.value)
+          FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.value) AS INTEGER))) AS REAL) AS s)), NEW.value) AS body))
+  WHERE id = NEW.id;
+END;
+
+-- Ends the report of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. The history has no
+-- `cancelled` attempt for a job without a valid claim, so such a job needs a report even if it had none.
+CREATE VIEW IF NOT EXISTS __alkstore_end_report(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_report_call INSTEAD OF INSERT ON __alkstore_end_report
+WHEN (SELECT state IS NULL FROM __alkstore_report WHERE id = NEW.id)
+  OR NEW.state = 'cancelled' AND EXISTS (SELECT 1 FROM __alkstore_queue_setting) AND NOT EXISTS (SELECT 1 FROM __alkstore_held WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_keep_report(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+-- Keeps the report if the job is live and its queue records history, and deletes it otherwise. Only the ack of the attempt that
+-- staged a result keeps that result.
+CREATE VIEW IF NOT EXISTS __alkstore_keep_report(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_keep_report_call INSTEAD OF INSERT ON __alkstore_keep_report
+BEGIN
+  UPDATE __alkstore_report SET result_attempt = NULL, result = NULL, result_error = NULL
+  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
+  INSERT INTO __alkstore_report(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at, error)
+  SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s, retry_error
+  FROM (
+    SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = j.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_job_2 j WHERE j.id = NEW.id)
+  WHERE history_s IS NOT NULL
+  ON CONFLICT (id) DO UPDATE SET
+    state = excluded.state, attempts = excluded.attempts, created_at = excluded.created_at, run_at = excluded.run_at,
+    started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at, error = excluded.error,
+    parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+  DELETE FROM __alkstore_report WHERE id = NEW.id AND state IS NULL;
+END;
+
+-- Deletes one row. promote.sql explains why a sweep does not use DELETE ... WHERE id IN (...).
+CREATE VIEW IF NOT EXISTS __alkstore_forget_report(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_report_call INSTEAD OF INSERT ON __alkstore_forget_report
+BEGIN
+  DELETE FROM __alkstore_report WHERE id = NEW.id;
+END;
