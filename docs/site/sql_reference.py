@@ -81,6 +81,14 @@ TOPICS = {
         "parent_job": "get-parent",
         "parents": "get-parent",
     },
+    "Status, progress and results": {
+        "get_status": "get-status",
+        "status": "get-status",
+        "set_progress": "progress valid",
+        "set_result": "result valid",
+        "get_child_results": "child-results",
+        "child_results": "child-results",
+    },
     "History and notices of dead jobs": {
         "set_history": "history",
         "get_history": "history",
@@ -177,6 +185,7 @@ TOPICS = {
         "version": "version",
     },
     "Privileges": {
+        "grant_application": "privileges",
         "grant_producer": "privileges",
         "grant_worker": "privileges",
         "grant_scheduler": "privileges",

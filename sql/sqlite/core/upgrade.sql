@@ -43,6 +43,7 @@ DROP VIEW IF EXISTS main.__alkstore_batch_counts;
 DROP VIEW IF EXISTS main.__alkstore_batch_move;
 DROP VIEW IF EXISTS main.__alkstore_batch_state;
 DROP VIEW IF EXISTS main.__alkstore_before_ack;
+DROP VIEW IF EXISTS main.__alkstore_before_cancel;
 DROP VIEW IF EXISTS main.__alkstore_bury;
 DROP VIEW IF EXISTS main.__alkstore_cancel;
 DROP VIEW IF EXISTS main.__alkstore_cancel_batch;

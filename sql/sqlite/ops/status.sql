@@ -40,7 +40,8 @@ FROM (
   UNION ALL
   SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
   UNION ALL
-  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, error FROM __alkstore_report WHERE state IS NOT NULL
+  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, CAST(NULL AS TEXT)
+  FROM __alkstore_report WHERE state IS NOT NULL
   UNION ALL
   SELECT
     job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error

@@ -17,7 +17,7 @@
 -- in __alkstore_key, whose trigger ends the report.
 
 -- One row for each job that has set progress or a result, or that was cancelled without a valid claim while its queue recorded
--- history. The columns from `state` to `error` are filled in when the job ends and the row is kept.
+-- history. The columns from `state` to `prune_at` are filled in when the job ends and the row is kept.
 --
 --   result_attempt  The attempt that staged `result` and `result_error`.
 --   state           NULL while the job is live or dead, and then succeeded or cancelled.
@@ -34,7 +34,6 @@ CREATE TABLE IF NOT EXISTS __alkstore_report (
   started_at     INTEGER,
   ended_at       INTEGER,
   prune_at       INTEGER,
-  error          TEXT,
   progress       TEXT,
   result_error   TEXT,
   result         TEXT
@@ -112,13 +111,12 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- Ends the report of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. The history has no
--- `cancelled` attempt for a job without a valid claim, so such a job needs a report even if it had none.
-CREATE VIEW IF NOT EXISTS __alkstore_end_report(id, state) AS SELECT NULL, NULL WHERE 0;
+-- Ends the report of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. With `is_needed`,
+-- a job that has no report gets one. The ack of every child pays for the size of this trigger, so the work is in the next one.
+CREATE VIEW IF NOT EXISTS __alkstore_end_report(id, state, is_needed) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_report_call INSTEAD OF INSERT ON __alkstore_end_report
-WHEN (SELECT state IS NULL FROM __alkstore_report WHERE id = NEW.id)
-  OR NEW.state = 'cancelled' AND EXISTS (SELECT 1 FROM __alkstore_queue_setting) AND NOT EXISTS (SELECT 1 FROM __alkstore_held WHERE id = NEW.id)
+WHEN (SELECT state IS NULL FROM __alkstore_report WHERE id = NEW.id) OR NEW.is_needed
 BEGIN
   INSERT INTO __alkstore_keep_report(id, state) VALUES (NEW.id, NEW.state);
 END;
@@ -131,8 +129,8 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_keep_report_call INSTEAD OF INSERT ON __
 BEGIN
   UPDATE __alkstore_report SET result_attempt = NULL, result = NULL, result_error = NULL
   WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
-  INSERT INTO __alkstore_report(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at, error)
-  SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s, retry_error
+  INSERT INTO __alkstore_report(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
+  SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
   FROM (
     SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
       (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = j.queue),
@@ -141,7 +139,7 @@ BEGIN
   WHERE history_s IS NOT NULL
   ON CONFLICT (id) DO UPDATE SET
     state = excluded.state, attempts = excluded.attempts, created_at = excluded.created_at, run_at = excluded.run_at,
-    started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at, error = excluded.error,
+    started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
     parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
   DELETE FROM __alkstore_report WHERE id = NEW.id AND state IS NULL;
 END;

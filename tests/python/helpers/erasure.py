@@ -65,6 +65,9 @@ def populate(store, tenant, secret):
 
     def claim(queue):
         [job] = queue.claim_batch("w", 1)
+        claimed = {"queue": queue.name, "job_id": job.id, "attempt": job.attempt}
+        call(store, "set_progress", **claimed, progress=f'"{secret}"')
+        call(store, "set_result", **claimed, result=f'"{secret}"', error=secret)
         return job
 
     for text in (secret, large):
