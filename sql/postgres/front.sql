@@ -390,7 +390,7 @@ SELECT
     concat_ws(
       E';\n  ',
       -- The router checks for a read-only transaction, because the shard runs the call in a transaction of its own.
-      CASE WHEN c.name !~ 'get_job|get_history|get_batch|get_parent|is_notice|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
+      CASE WHEN c.name !~ 'get_|is_notice|active_tenants|next_due|read_stream|last_offset|^payload_limit' THEN
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
@@ -434,6 +434,10 @@ SELECT
   answer := %s$$
           WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
     USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
+          WHEN c.name = 'get_status' THEN $$IF queue IS NULL THEN
+    RAISE EXCEPTION 'invalid_name: a router needs the queue to find a job' USING ERRCODE = 'AK001', HINT = 'Pass the name of the job''s queue.';
+  END IF;
+  RETURN QUERY SELECT * FROM %s$$
           WHEN c.name = 'erase_tenant' THEN 'SELECT * FROM alkstore_front.erase_in_order($1, $2) INTO deleted, done'
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'
@@ -471,9 +475,12 @@ BEGIN
       GROUP BY a.grantee)
     -- As in core/upgraded.sql, a role that had every privilege of a role kind also gets the new ones.
     SELECT format('SELECT alkstore._grant(%L, %L)', r.rolname, kind)
-    FROM had JOIN pg_roles r ON r.oid = had.grantee, unnest('{producer,worker,scheduler,viewer,operator}'::text[]) kind
+    FROM had JOIN pg_roles r ON r.oid = had.grantee, unnest('{application,producer,worker,scheduler,viewer,operator}'::text[]) kind
     WHERE r.rolname <> current_user AND has_schema_privilege(r.oid, 'alkstore', 'USAGE')
-      AND had.names @> ARRAY(SELECT unnest(alkstore._rights(kind)) INTERSECT SELECT unnest(known) EXCEPT SELECT '_now' WHERE kind = 'worker')
+      AND (kind <> 'application' OR 'grant_application' = ANY (known))
+      AND had.names @> ARRAY(
+        SELECT unnest(alkstore._rights(kind)) INTERSECT SELECT unnest(known) EXCEPT SELECT '_now' WHERE kind = 'worker'
+        EXCEPT SELECT unnest('{get_job,get_history}'::text[]) WHERE kind = 'viewer' AND 'get_status' <> ALL (known))
     UNION ALL
     -- Workers and the dashboard read the views on limits, and their role may have been granted its privileges by hand.
     SELECT format('GRANT SELECT ON alkstore.limits, alkstore.limit_usage TO %s', CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
@@ -503,6 +510,7 @@ BEGIN
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
       ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'), ('set_shared_limit', '{set_limit}'),
+      ('set_progress', '{heartbeat}'), ('set_result', '{ack,ack_batch}'), ('get_status', '{get_job,jobs}'), ('get_child_results', '{get_job,jobs}'),
       ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL

@@ -21,6 +21,7 @@
 --   alkstore.heartbeat('emails', job_id, attempt)      extends the lease
 --   alkstore.ack / retry / release / fail(…)           settles the claim, or returns false if it is no longer valid
 --   alkstore.claim_with_capacity, settle_batch, find_claims(…)                     do the same for a worker with many jobs
+--   alkstore.set_progress, set_result, get_status(…)   stores a job's progress or result, or reads them with its state
 --   alkstore.sweep_expired('emails')                   dead-letters expired jobs and deletes old dead jobs
 --   alkstore.revive / discard('emails', job_id)        retries or deletes a dead job
 --   alkstore.pause / resume('emails')                  stops or resumes claims on the queue
@@ -86,6 +87,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/admit.sql
 \ir queue/settings.sql
 \ir queue/history.sql
+\ir queue/progress.sql
 \ir queue/tenants.sql
 \ir queue/batch_records.sql
 \ir queue/children.sql
@@ -161,6 +163,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/dead_jobs.sql
 \ir ops/jobs.sql
 \ir ops/batches.sql
+\ir ops/status.sql
 \ir ops/job_order.sql
 \ir ops/error_groups.sql
 \ir ops/job_details.sql

@@ -1,4 +1,4 @@
--- The grant_* functions give a role the privileges of a producer, worker, scheduler, viewer or operator, as listed in
+-- The grant_* functions give a role the privileges of an application, producer, worker, scheduler, viewer or operator, as in
 -- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
 -- SECURITY DEFINER, so they can grant only what the caller could grant by hand.
 --
@@ -107,6 +107,17 @@ BEGIN
   END IF;
 END $$;
 
+CREATE OR REPLACE FUNCTION alkstore.grant_application(role text) RETURNS void
+LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
+AS $$ SELECT alkstore._revoke_defaults(grant_application.role); SELECT alkstore._grant(grant_application.role, 'application') $$;
+COMMENT ON FUNCTION alkstore.grant_application(text) IS
+'Allows `role` to enqueue jobs, and to follow or cancel any job by its ID. It grants `enqueue`, `enqueue_batch`,
+`get_status`, `get_batch`, `cancel`, `cancel_batch`, `payload_limit` and `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_application(''example_app'');';
+
 CREATE OR REPLACE FUNCTION alkstore.grant_producer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_producer.role); SELECT alkstore._grant(grant_producer.role, 'producer') $$;
@@ -125,9 +136,9 @@ COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
-`outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
-`outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
+`set_progress`, `set_result`, `get_status`, `get_child_results`, `outbox_claim`, `outbox_claim_with_capacity`,
+`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
 `shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
@@ -149,8 +160,8 @@ CREATE OR REPLACE FUNCTION alkstore.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 COMMENT ON FUNCTION alkstore.grant_viewer(text) IS
-'Gives `role` read-only access to all views, including job payloads, and to `get_batch` and `version`. Only the owner of
-the schema can call this function.
+'Gives `role` read-only access to all views, including job payloads, and to `get_job`, `get_history`, `get_status`,
+`get_batch`, `get_child_results` and `version`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_viewer(''example_app'');';
@@ -209,8 +220,9 @@ BEGIN
       REVOKE ALL ON ALL TABLES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL SEQUENCES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %1$s FROM %2$s CASCADE;
-      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s FROM %2$s CASCADE',
+      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s, %9$s, %10$s FROM %2$s CASCADE',
       to_regnamespace('alkstore'), grantee, 'alkstore.claimed_job'::regtype, 'alkstore.fired_schedule'::regtype,
-      'alkstore.stream_event'::regtype, 'alkstore.claim_result'::regtype, 'alkstore.settled_job'::regtype, 'alkstore.parent_job'::regtype);
+      'alkstore.stream_event'::regtype, 'alkstore.claim_result'::regtype, 'alkstore.settled_job'::regtype, 'alkstore.parent_job'::regtype,
+      'alkstore.job_status'::regtype, 'alkstore.child_result'::regtype);
   END LOOP;
 END $$;

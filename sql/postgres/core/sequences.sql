@@ -42,7 +42,7 @@ BEGIN
   highest := greatest(
     (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
     (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn),
-    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn));
+    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn), (SELECT max(s.job_id) FROM alkstore._status s WHERE s.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 

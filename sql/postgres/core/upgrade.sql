@@ -47,7 +47,8 @@ BEGIN
     (10, '_attempt', 'SHARE'),
     (11, '_child', 'SHARE'),
     (12, '_batch', 'SHARE'),
-    (13, '_ended_batch', 'SHARE')
+    (13, '_ended_batch', 'SHARE'),
+    (14, '_status', 'SHARE')
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');

@@ -150,6 +150,11 @@ BEGIN
       ('{0,14,0}', 'SELECT ON', 'dead_job_details', '{jobs,dead_jobs}'),
       ('{0,14,0}', 'SELECT ON', 'finished_job_details', '{job_history}'),
       ('{0,14,0}', 'EXECUTE ON FUNCTION', '_task_name', '{jobs,dead_jobs,job_history}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'set_progress', '{heartbeat}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'set_result', '{ack,ack_batch}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'get_status', '{get_job,jobs}'),
+      ('{0,14,0}', 'EXECUTE ON FUNCTION', 'get_child_results', '{get_job,jobs}'),
+      ('{0,14,0}', 'SELECT ON', '_status', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_batch', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_batch_tally', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_deletion_scan', '{_job}'),
@@ -168,18 +173,21 @@ BEGIN
       FROM json_to_recordset(current_setting('alkstore.grants')::json) g (kind text, name text, grantee oid)
       WHERE g.kind <> 'SCHEMA' GROUP BY g.grantee)
     SELECT r.rolname AS role, k.kind
-    FROM had JOIN pg_catalog.pg_roles r ON r.oid = had.id, had owner, unnest('{producer,worker,scheduler,viewer,operator}'::text[]) k (kind)
+    FROM had JOIN pg_catalog.pg_roles r ON r.oid = had.id, had owner, unnest('{application,producer,worker,scheduler,viewer,operator}'::text[]) k (kind)
     WHERE owner.id = quote_ident(current_user)::regrole AND had.id <> owner.id
       -- Without this check, _grant would give access to the schema to a role that only has default privileges.
       AND has_schema_privilege(had.id, schema_id, 'USAGE')
-      -- _now existed before 0.8.0, but workers did not need it.
+      AND (k.kind <> 'application' OR 'grant_application' = ANY (owner.names))
+      -- _now existed before 0.8.0, but workers did not need it. Before 0.14.0, viewers did not have get_job and get_history.
       AND had.names @> ARRAY(
-        SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names) EXCEPT SELECT '_now' WHERE k.kind = 'worker')
+        SELECT unnest(alkstore._rights(k.kind)) INTERSECT SELECT unnest(owner.names) EXCEPT SELECT '_now' WHERE k.kind = 'worker'
+        EXCEPT SELECT unnest('{get_job,get_history}'::text[]) WHERE k.kind = 'viewer' AND current_setting('alkstore.upgrade_from')::int[] < '{0,14,0}')
       -- If many objects had been dropped, holding all of the remaining ones proves nothing. The role must also hold a privilege
       -- that is specific to this kind.
       AND had.names && ARRAY(
         SELECT unnest(alkstore._rights(k.kind))
-        EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind)
+        EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind
+        EXCEPT SELECT unnest(alkstore._rights('application')) WHERE k.kind <> 'application')
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;

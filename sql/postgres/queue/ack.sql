@@ -1,7 +1,8 @@
 -- ack and ack_batch delete completed jobs, provided that their claims are still valid.
 --
 -- Changes: _job. For a job with a serial_key, also _keyed_job and the next job of that key. With history, also _attempt.
---   For a job of a batch, also _child and the parent, whose locks children.sql describes.
+--   For a job of a batch, also _child and the parent, whose locks children.sql describes. For a job with progress or a
+--   result, also _status.
 -- Locks: the job's row in _job, then for a serial_key its row in _keyed_job and the next job (keys.sql). Waits for each.
 --   ack_batch locks the jobs without a serial_key or a slot (admit.sql) in ID order, then the others in ID order, and then
 --   their keys and next jobs. With history, it first locks all of the jobs in ID order.
@@ -125,7 +126,7 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or belong to a batch.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or are tracked.
   IF accepted < cardinality(ack_batch.job_ids) THEN
     WITH deleted AS (
       DELETE FROM alkstore._job j

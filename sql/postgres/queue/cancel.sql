@@ -1,6 +1,6 @@
 -- cancel deletes a pending or processing job. A worker that has claimed the job loses its claim.
 --
--- Changes: _job. For a job with keys, also _keyed_job and the next job of its serial_key. With history, also _attempt.
+-- Changes: _job and _status. For a job with keys, also _keyed_job and the next job of its serial_key. With history, also _attempt.
 --   For a job of a batch, also _child and the parent, whose locks children.sql describes.
 -- Locks: the job's row in _job, then its row in _keyed_job and the next job of its serial_key (keys.sql). Waits for each.
 
@@ -19,7 +19,7 @@ BEGIN
       RETURN false;
     END IF;
     moment := alkstore._now();
-    PERFORM alkstore._record_attempts(ARRAY[job_id], 'cancelled', NULL, moment, moment, keep_s);
+    PERFORM alkstore._record_cancelled(ARRAY[job_id], moment, keep_s);
   END IF;
   DELETE FROM alkstore._job j
   WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL

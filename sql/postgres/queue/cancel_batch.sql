@@ -21,7 +21,8 @@ DECLARE
   ids bigint[];
   keyed bigint[];
   blocked bigint[];
-  claims record;
+  has_settings boolean := alkstore._has_settings();
+  jobs record;
   keep_s bigint;
 BEGIN
   SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.has_key) INTO ids, keyed
@@ -38,17 +39,17 @@ BEGIN
     blocked := blocked || alkstore._lock_keyed(keyed);
   END IF;
   ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
-  FOR claims IN
-    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot) AS has_slot FROM alkstore._job j
-    WHERE j.id = ANY (ids) AND j.claim_expires_at IS NOT NULL
+  FOR jobs IN
+    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot AND j.claim_expires_at IS NOT NULL) AS has_slot FROM alkstore._job j
+    WHERE j.id = ANY (ids) AND (has_settings OR j.claim_expires_at IS NOT NULL)
     GROUP BY j.queue
   LOOP
-    keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(claims.queue) END;
+    keep_s := CASE WHEN has_settings THEN alkstore._history_s(jobs.queue) END;
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
+      PERFORM alkstore._record_cancelled(jobs.ids, moment, keep_s);
     END IF;
-    IF claims.has_slot THEN
-      PERFORM alkstore._wake_freed(claims.queue);
+    IF jobs.has_slot THEN
+      PERFORM alkstore._wake_freed(jobs.queue);
     END IF;
   END LOOP;
   DELETE FROM alkstore._job j WHERE j.id = ANY (ids);

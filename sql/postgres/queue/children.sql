@@ -14,7 +14,7 @@
 --   The child with the highest ID is watched, because it usually ends last.
 --
 -- In _job, `gated` marks a parent, which sends it to _choose (choose.sql). `tracked` marks parents and children, and sends ack and
--- cancel to their slow paths. Both are NULL for other jobs.
+-- cancel to their slow paths. progress.sql also sets `tracked`. Both are NULL for other jobs.
 
 -- One row for each child that has not been acked. The rows are deleted with their parent.
 CREATE TABLE IF NOT EXISTS alkstore._child (
@@ -303,6 +303,8 @@ DECLARE
   wanted bigint[];
   parents bigint[];
   watchers bigint[];
+  children bigint[];
+  statuses bigint[];
   queues text[] := '{}'::text[];
   name text;
 BEGIN
@@ -325,13 +327,16 @@ BEGIN
     )
     SELECT array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
   END IF;
-  -- These children were acked, or their parent is gone.
+  -- These children were acked, or their parent is gone. The two lookups cost less here than as statements of their own.
   WITH ended AS (
     DELETE FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')
-    RETURNING c.parent_id, c.watched
+    RETURNING c.job_id, c.parent_id, c.watched
   )
-  SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
-  IF watchers IS NOT NULL THEN
+  SELECT watchers || ARRAY(SELECT e.parent_id FROM ended e WHERE e.watched), ARRAY(SELECT ARRAY[e.job_id, e.parent_id] FROM ended e),
+    ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids)),
+    ARRAY(SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (job_ids))
+  INTO watchers, children, parents, statuses;
+  IF cardinality(watchers) > 0 THEN
     WITH readied AS (
       UPDATE alkstore._job j SET ready = true, due_at = '-infinity'
       WHERE j.id = ANY (watchers) AND j.ready IS NULL AND (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = j.id) IS NULL
@@ -343,7 +348,9 @@ BEGIN
     name := alkstore._wake(name);
   END LOOP;
   IF ending <> 'dead' THEN
-    parents := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids));
+    IF cardinality(statuses) > 0 THEN
+      PERFORM alkstore._end_statuses(statuses, children);
+    END IF;
     IF parents <> '{}' THEN
       IF alkstore._has_settings() THEN
         PERFORM alkstore._record_batches(parents, ending);

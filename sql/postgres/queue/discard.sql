@@ -1,6 +1,6 @@
 -- discard deletes a job from the dead-letter queue.
 --
--- Changes: _dead_job, and for a parent the rows of its batch (batch_records.sql).
+-- Changes: _dead_job, _status, and for a parent the rows of its batch (batch_records.sql).
 -- Locks: the job's row in _dead_job. If the row is already locked, the call returns false without waiting. Then a parent's
 --   row in _batch, for which it waits.
 
@@ -16,6 +16,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  DELETE FROM alkstore._status s WHERE s.job_id = discard.job_id AND s.state IS NULL;
   PERFORM alkstore._forget_children(ARRAY[job_id]);
   RETURN true;
 END $$;

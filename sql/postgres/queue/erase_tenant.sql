@@ -35,8 +35,10 @@ BEGIN
     SELECT j.id, 'live'::text AS kind, j.queue, j.payload, j.notice FROM alkstore._job j
     UNION ALL SELECT d.id, 'dead'::text, d.queue, d.payload, d.notice FROM alkstore._dead_job d
     UNION ALL SELECT a.job_id, 'attempt'::text, a.queue, a.payload, true FROM alkstore._attempt a
-    UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b) r
+    UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b
+    UNION ALL SELECT s.job_id, CASE WHEN s.state IS NOT NULL THEN 'status' END, s.queue, NULL::json, false FROM alkstore._status s) r
   WHERE r.id > passed AND r.id <= last_id AND CASE
+    WHEN r.kind IS NULL THEN false  -- the progress of a live or dead job is deleted with the job
     WHEN alkstore._is_of_tenant(r.queue, suffix) THEN true
     WHEN pg_column_size(r.payload) > CASE WHEN r.notice THEN 400004 ELSE 2004 END THEN false
     WHEN NOT starts_with(r.payload::text, '{"queue":"') THEN false
@@ -76,6 +78,7 @@ BEGIN
   live := ARRAY(SELECT unnest(live) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
   dead := ARRAY(SELECT unnest(dead) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
   DELETE FROM alkstore._dead_job d WHERE d.id = ANY (dead);
+  DELETE FROM alkstore._status s WHERE s.job_id = ANY (live || dead) AND s.state IS NULL;
   WITH gone AS (DELETE FROM alkstore._job j WHERE j.id = ANY (live) RETURNING j.queue, j.slot)
   SELECT array_agg(DISTINCT g.queue) FILTER (WHERE g.slot) INTO freed FROM gone g;
   PERFORM alkstore._wake_freed(f.queue) FROM unnest(freed) f (queue);
@@ -95,6 +98,7 @@ DECLARE
   live bigint[];
   dead bigint[];
   batches bigint[];
+  statuses bigint[];
   locked bigint[];
   kept bigint[];
   history record;
@@ -113,8 +117,8 @@ BEGIN
   locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
   kept := kept || ARRAY(SELECT unnest(dead) EXCEPT SELECT unnest(locked));
 
-  -- Only the job or its last attempt has the payload that identifies a notice, so the earlier attempts go first. The queue is compared
-  -- because an ID can repeat (core/sequences.sql).
+  -- Only the job or its last attempt has the payload that identifies a notice, so its result and earlier attempts go first.
+  -- The queue is compared because an ID can repeat (core/sequences.sql).
   SELECT array_agg(h.job_id) AS job_ids, array_agg(h.attempt) AS attempts, count(*) AS total, count(h.is_locked) AS locked INTO history
   FROM (
     SELECT a.job_id, a.attempt,
@@ -122,8 +126,11 @@ BEGIN
     FROM alkstore._attempt a WHERE a.job_id = ANY (ids) AND array_position(queues, a.queue) IS NOT NULL
     ORDER BY a.job_id, a.attempt
     LIMIT n) h;
-  IF history.locked = history.total THEN
-    deleted := alkstore._delete_attempts(history.job_ids, history.attempts, n);
+  statuses := ARRAY(
+    SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (ids) AND s.state IS NOT NULL AND array_position(queues, s.queue) IS NOT NULL);
+  deleted := alkstore._delete_statuses(statuses, n);
+  IF history.locked = history.total AND deleted = cardinality(statuses) THEN
+    deleted := deleted + alkstore._delete_attempts(history.job_ids, history.attempts, n - deleted);
     deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
     deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
   END IF;
@@ -243,6 +250,7 @@ BEGIN
     (SELECT d.id FROM alkstore._dead_job d WHERE d.id > passed ORDER BY d.id OFFSET width LIMIT 1),
     (SELECT a.job_id FROM alkstore._attempt a WHERE a.job_id > passed ORDER BY a.job_id OFFSET width LIMIT 1),
     (SELECT b.job_id FROM alkstore._ended_batch b WHERE b.job_id > passed ORDER BY b.job_id OFFSET width LIMIT 1),
+    (SELECT s.job_id FROM alkstore._status s WHERE s.job_id > passed ORDER BY s.job_id OFFSET width LIMIT 1),
     (SELECT c.job_id FROM alkstore._child c WHERE c.job_id > passed ORDER BY c.job_id OFFSET width LIMIT 1));
   last_id := coalesce(edge, 9223372036854775807);
 

@@ -1,6 +1,6 @@
 -- purge_history deletes a queue's history by age, in steps of bounded size.
 --
--- Changes: _attempt, _ended_batch and _deletion_scan.
+-- Changes: _attempt, _ended_batch, _status and _deletion_scan.
 -- Locks: the scan's advisory lock until commit, and then the records. The call waits for none of them.
 --
 -- No index lists all records by age, because every recorded attempt would pay for it. A step therefore reads a window of the indexes
@@ -64,6 +64,19 @@ BEGIN
   RETURN deleted;
 END $$;
 
+-- The same for the kept rows of _status.
+CREATE OR REPLACE FUNCTION alkstore._delete_statuses(job_ids bigint[], n bigint) RETURNS bigint
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  deleted bigint;
+BEGIN
+  DELETE FROM alkstore._status s
+  WHERE s.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._status l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS deleted = ROW_COUNT;
+  RETURN deleted;
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.purge_history(
   queue text, older_than_s bigint, n bigint DEFAULT 1000, OUT deleted bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -100,25 +113,29 @@ BEGIN
   LOOP
     bound := queue || CASE at_queue WHEN queue THEN chr(1) ELSE '/tenant>' END;
     SELECT count(*) FILTER (WHERE w.is_old) AS old,
-      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS job_ids,
-      array_agg(w.attempt) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS attempts,
-      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NULL) AS batches,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'attempt') AS job_ids,
+      array_agg(w.attempt) FILTER (WHERE w.is_old AND w.kind = 'attempt') AS attempts,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'batch') AS batches,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'status') AS statuses,
       min(w.queue) FILTER (WHERE w.is_last) AS last_queue, min(w.prune_at) FILTER (WHERE w.is_last) AS last_prune_at
     INTO seen
     FROM (
       SELECT * FROM (
         SELECT h.*, h.ended_at <= cutoff AS is_old, row_number() OVER (ORDER BY h.queue, h.prune_at ROWS CURRENT ROW) = width AS is_last
         FROM (
-          SELECT a.queue, a.prune_at, a.ended_at, a.job_id, a.attempt FROM alkstore._attempt a
+          SELECT a.queue, a.prune_at, a.ended_at, a.job_id, a.attempt, 'attempt'::text AS kind FROM alkstore._attempt a
           UNION ALL
-          SELECT b.queue, b.prune_at, b.ended_at, b.job_id, NULL::bigint FROM alkstore._ended_batch b) h
-        WHERE (h.queue, h.prune_at) > (at_queue, passed) AND h.queue < bound
+          SELECT b.queue, b.prune_at, b.ended_at, b.job_id, NULL::bigint, 'batch'::text FROM alkstore._ended_batch b
+          UNION ALL
+          SELECT s.queue, s.prune_at, s.ended_at, s.job_id, NULL::bigint, 'status'::text FROM alkstore._status s) h
+        WHERE (h.queue, h.prune_at) > (at_queue, passed) AND h.queue < bound AND h.prune_at IS NOT NULL
         ORDER BY h.queue, h.prune_at
         FETCH FIRST (width) ROWS WITH TIES) r
       WHERE r.is_old OR r.is_last
       LIMIT n + 100) w;  -- the spare candidates take the place of locked records
     purged := alkstore._delete_attempts(seen.job_ids, seen.attempts, n - deleted);
     purged := purged + alkstore._delete_ended_batches(seen.batches, n - deleted - purged);
+    purged := purged + alkstore._delete_statuses(seen.statuses, n - deleted - purged);
     deleted := deleted + purged;
     EXIT WHEN deleted = n OR purged < seen.old;
     IF seen.last_queue IS NOT NULL THEN
@@ -137,7 +154,7 @@ BEGIN
   END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.purge_history(text, bigint, bigint) IS
-'Deletes the recorded attempts and finished batches of `queue` and its tenants, whatever period they were written with.
+'Deletes the recorded attempts, results and finished batches of `queue` and its tenants, whatever their `keep_s` was.
 Repeat the call, in a new transaction each time, until `done` is true. Live and dead jobs are not affected.
 
 - `older_than_s`: delete the records that ended at least this many seconds ago. 0 deletes all of them.

@@ -51,7 +51,7 @@ CREATE TABLE IF NOT EXISTS alkstore._job (
   unique_key              text COLLATE "C",
   serial_key              text COLLATE "C",
   slot                    boolean,  -- whether the latest claim counts toward a concurrency limit (admit.sql)
-  tracked                 boolean,  -- true for the parents and children of batches (children.sql)
+  tracked                 boolean,  -- true for the parents and children of batches (children.sql), and jobs in _status (progress.sql)
   gated                   boolean,  -- true for parents
   notice                  boolean  -- true for the notices of dead jobs (notices.sql)
 )

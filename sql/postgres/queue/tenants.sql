@@ -157,13 +157,21 @@ BEGIN
     SELECT f.queue, f.prune_at FROM batch e, LATERAL (
       SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
       ORDER BY b.queue, b.prune_at LIMIT 1) f
+  ), status (name, due) AS (
+    (SELECT s.queue, s.prune_at FROM alkstore._status s WHERE s.prune_at IS NOT NULL AND s.queue >= first AND s.queue < bound
+     ORDER BY s.queue, s.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM status e, LATERAL (
+      SELECT s.queue, s.prune_at FROM alkstore._status s WHERE s.prune_at IS NOT NULL AND s.queue > e.name AND s.queue < bound
+      ORDER BY s.queue, s.prune_at LIMIT 1) f
   )
   SELECT coalesce(array_agg(p.name ORDER BY p.name) FILTER (WHERE p.due < moment), '{}'), CASE WHEN count(*) = size THEN max(p.name) || chr(1) END
   INTO names, rest
   FROM (
     SELECT t.name, min(t.due) AS due
     FROM (
-      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)) t
+      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)
+      UNION ALL (TABLE status LIMIT size)) t
     GROUP BY t.name ORDER BY t.name LIMIT size) p;
 END $$;
 
