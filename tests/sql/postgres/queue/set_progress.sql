@@ -1,0 +1,178 @@
+-- The progress of a running job.
+BEGIN;
+SELECT plan(11);
+\ir ../clock.sql
+\ir ../_effects.sql
+\ir ../_steps.sql
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '1') $$, 'true, changed');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '{"b":  1.0, "a": 2}') $$, 'true, changed');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|{"b":  1.0, "a": 2}');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, NULL) $$, 'true, changed');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|NULL');
+SELECT pg_temp.verdict('[progress] the latest value is stored byte for byte, and NULL clears it');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 0, '1') $$, 'false, untouched');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 2, '1') $$, 'false, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, NULL, '1') $$, 'false, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', NULL, 1, '1') $$, 'false, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 9, 1, '1') $$, 'false, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('other', 1, 1, '1') $$, 'false, untouched');
+SELECT pg_temp.advance(300);
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '2') $$, 'true, changed');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '3') $$, 'false, untouched');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '3') $$, 'false, untouched');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|2');
+SELECT pg_temp.verdict('[progress] only a valid claim can report progress, and its deadline does not move');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('', 1, 1, '1') $$, 'AK001, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress(NULL, 1, 1, '1') $$, 'AK001, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '{') $$, 'AK002, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 9, 1, '{') $$, 'AK002, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, repeat('1', 8193)) $$, 'AK002, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '"' || repeat('é', 4096) || '"') $$, 'AK002, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, repeat('1', 8192)) $$, 'true, changed');
+SELECT pg_temp.expect($$ SELECT length(progress::text) FROM alkstore.get_status('q', 1) $$, '8192');
+SELECT pg_temp.verdict('[progress] a malformed name, invalid JSON and more than 8192 bytes are rejected');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.retry('q', 1, 1, delay_s => 0);
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'waiting|7');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.release('q', 1, 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.advance(301);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 4);
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'dead|7');
+SELECT alkstore.revive('q', 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|7');
+SELECT alkstore.ack('q', 1, 5);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] progress survives a retry, a release, a lapse, a failure and a revive');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.ack('q', 1, 1);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 2, 1, '7') $$, 'true, changed');
+SELECT alkstore.cancel('q', 2);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '3');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 3, 1, '7') $$, 'true, changed');
+SELECT alkstore.release('q', 3, 1);
+SELECT alkstore.cancel('q', 3);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] without history, an ack or a cancel deletes the progress');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.ack('q', 1, 1);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 2, 1, '8') $$, 'true, changed');
+SELECT alkstore.cancel('q', 2);
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'succeeded|7');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 2) $$, 'cancelled|8');
+SELECT pg_temp.verdict('[progress] with history, progress is kept after an ack or a cancel');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.fail('q', 1, 1);
+SELECT alkstore.discard('q', 1);
+SELECT alkstore.enqueue('q', '0', expires_s => 1, dead_letter_retention_s => 0);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 2, 1, '8') $$, 'true, changed');
+SELECT pg_temp.advance(2);
+SELECT pg_temp.expect($$ SELECT pruned FROM alkstore.sweep_expired('q') $$, '0');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 2) $$, 'dead|8');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT pruned FROM alkstore.sweep_expired('q') $$, '1');
+SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q', 1) $$, 'unknown');
+SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q', 2) $$, 'unknown');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] discarding or pruning a dead job deletes its progress, even with history');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.set_history('q', keep_s => NULL);
+SELECT alkstore.retry('q', 1, 1, delay_s => 0);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.ack('q', 1, 2);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] progress is still deleted after history was turned on and off');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit('q', concurrency => 1);
+SELECT alkstore.enqueue('q', '0', serial_key => 's', unique_key => 'u');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.enqueue('q', '0', serial_key => 's');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT pg_temp.expect($$ SELECT unique_key, serial_key FROM alkstore.jobs WHERE job_id = 1 $$, 'u|s');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$);
+SELECT alkstore.ack('q', 1, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] a job with progress keeps its keys and frees its slot');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 2, 1, '8') $$, 'true, changed');
+SELECT alkstore.fail('q', 2, 1);
+SELECT pg_temp.advance(101);
+SELECT pg_temp.expect($$ SELECT pruned FROM alkstore.sweep_expired('q') $$, '1');
+SELECT alkstore.purge_history('q', older_than_s => 0);
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|7');
+SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 2) $$, 'dead|8');
+SELECT pg_temp.verdict('[progress] sweeps and purges keep the progress of live and dead jobs');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q/tenant=a', 1, 1, '7') $$, 'true, changed');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q/tenant=a', 2, 1, '8') $$, 'true, changed');
+SELECT alkstore.fail('q/tenant=a', 2, 1);
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a') $$, '4');
+SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 1) $$, 'unknown');
+SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 3) $$, 'unknown');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.verdict('[progress] erasure deletes the progress of live and dead jobs');
+
+SELECT * FROM finish();
+ROLLBACK;
