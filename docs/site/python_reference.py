@@ -27,7 +27,10 @@ COMMAND = "python docs/site/python_reference.py"
 # `Store@module` for the methods that Store gets from that module.
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
-    "Queues and jobs": "Queue RawJson Job JobHandle JobRecord Attempt Child Progress Limit Swept",
+    "Queues and jobs": (
+        "Queue RawJson Job JobHandle JobRecord Status Attempt Child ChildResult Progress Counts "
+        "Limit Swept"
+    ),
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail StopToken",
     "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Batch "

@@ -317,7 +317,8 @@ class QueueBase(Generic[Tx]):
     @call_method
     def get_limit(self, *, per_tenant: bool = False, tx: Tx | None = None) -> Call[Limit | None]:
         """Return the queue's own limits or those for each of its tenants, or None without any."""
-        call = self._calls.limits(tenant_prefix(self._queue) if per_tenant else self._queue)
+        queue = tenant_prefix(self._queue) if per_tenant else self._queue
+        call = self._calls.queue_rows("limits", Limit._fields, queue)
         return call.then(lambda rows: Limit(*rows[0]) if rows else None).within(tx)
 
     @call_method

@@ -418,7 +418,7 @@ class _Jobs:
         limits = [
             (partial(calls.boolean, f"set_{kind}", queue=name), Limit(*row)._asdict())
             for kind, name in [("shared_limit", base), *(("limit", name) for name in names)]
-            for row in self._execute(partial(calls.limits, name, f"{kind}s"))
+            for row in self._execute(partial(calls.queue_rows, f"{kind}s", Limit._fields, name))
         ]
         with store.transaction() as tx:
             for set_limit, _ in limits:

@@ -1,0 +1,132 @@
+"""What a program can learn about a job or a queue without claiming anything."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from datetime import datetime
+from typing import Any, Generic, NamedTuple, TypeVar
+
+from ..errors import InvalidPayload
+from .arguments import RawJson
+from .rows import BATCH_COLUMNS, decode_payload, to_datetime
+
+R_co = TypeVar("R_co", covariant=True)
+
+
+class Progress(NamedTuple("Progress", [("remaining", int), ("dead", int), ("cancelled", int)])):
+    """The counts of a parent's direct children, as returned by `Queue.get_progress()`.
+
+    It unpacks and compares as the named tuple `(remaining, dead, cancelled)`.
+    """
+
+    remaining: int
+    """The number of live children. It is 0 once the parent has been acked or cancelled."""
+    dead: int
+    """The number of children that moved to the dead-letter queue and were not revived."""
+    cancelled: int
+    """The number of children that were cancelled."""
+    total: int = 0
+    """The number of children that were added to the batch."""
+    succeeded: int = 0
+    """The number of children that were acked."""
+    state: str | None = None
+    """`waiting`, `started`, `cancelling`, `dead`, `done`, `cancelled`, or None without a batch."""
+
+    def __repr__(self) -> str:
+        parts = (f"{name}={value!r}" for name, value in (self._asdict() | vars(self)).items())
+        return f"Progress({', '.join(parts)})"
+
+
+# pydantic 2.9 takes every annotation of a named tuple for one of its fields.
+Progress.__annotations__ = dict.fromkeys(Progress._fields, int)
+
+
+def to_progress(row: Sequence[Any] | None) -> Progress:
+    remaining, dead, cancelled, total, succeeded, state = row or (0, 0, 0, 0, 0, None)
+    # Programs poll until `remaining` is 0, and the counts of an ended batch never change.
+    progress = Progress(0 if state in ("done", "cancelled") else remaining, dead, cancelled)
+    vars(progress).update(total=total, succeeded=succeeded, state=state)
+    return progress
+
+
+@dataclass(frozen=True)
+class Status(Generic[R_co]):
+    """A job's state, progress and result, as returned by `Queue.get_status()`."""
+
+    job_id: int
+    """The ID of the job. If its state is `unknown`, the other fields are None."""
+    queue: str | None
+    """The job's queue, which includes its tenant."""
+    state: str
+    """`waiting`, `running`, `dead` or `unknown`. With history, also `succeeded` or `cancelled`."""
+    attempts: int | None
+    """The number of the latest attempt, including released claims."""
+    created_at: datetime | None
+    """When the job was enqueued. It can be None for an ended job without progress or a result."""
+    run_at: datetime | None
+    """When the job is or was due."""
+    started_at: datetime | None
+    """When the current or final attempt was claimed."""
+    ended_at: datetime | None
+    """When the job succeeded, died or was cancelled."""
+    error: str | None
+    """The latest error, even if a later attempt succeeded."""
+    progress: Any
+    """The latest value of `JobHandle.set_progress()`."""
+    result: R_co | None
+    """The result, once the job has succeeded."""
+    result_error: str | None
+    """Why a job that succeeded has no result, for example because it was too large."""
+    batch: Progress | None
+    """The counts of the job's children, if it is a parent."""
+
+
+STATUS_COLUMNS = (*Status.__match_args__[:-1], *BATCH_COLUMNS.split(", ")[:-1], "batch_state")
+
+
+class ChildResult(NamedTuple):
+    """An item of `JobHandle.child_results()`, as a named tuple."""
+
+    job_id: int
+    """The ID of the child."""
+    queue: str
+    """The child's queue."""
+    result: Any
+    """The child's result."""
+    result_error: str | None
+    """Why the child has no result, or None."""
+
+
+class Counts(NamedTuple):
+    """The result of `Queue.get_counts()`, as a named tuple. Each job is counted once."""
+
+    ready: int = 0
+    """The jobs that are due and not claimed."""
+    delayed: int = 0
+    """The jobs that are due later, including retries."""
+    waiting: int = 0
+    """The jobs that wait for their children, or behind another job with their `serial_key`."""
+    processing: int = 0
+    """The jobs with a valid claim."""
+    lapsed: int = 0
+    """The jobs whose claim has expired."""
+    expired: int = 0
+    """The expired jobs that have not been swept."""
+    dead: int = 0
+    """The jobs in the dead-letter queue."""
+
+
+def to_status(row: Sequence[Any]) -> Status[Any]:
+    times = (None if at is None else to_datetime(at) for at in row[4:8])
+    fields = [*row[:4], *times, row[8], json_value(row[9]), json_value(row[10]), row[11]]
+    return Status(*[*fields, row[-1] and to_progress(row[12:])])
+
+
+def to_child_result(row: Sequence[Any]) -> ChildResult:
+    return ChildResult(row[0], row[1], json_value(row[2]), row[3])
+
+
+def json_value(text: str | None) -> Any:
+    try:
+        return text and decode_payload(text)
+    except InvalidPayload:  # one job must not hide the others that a statement reads
+        return RawJson(str(text))
