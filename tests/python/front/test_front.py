@@ -207,14 +207,17 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.set_history('q')": ("operator",),
         "alkstore.set_dead_notice('q', 'q')": ("operator",),
         "alkstore.is_notice('q', 1)": ("worker", "operator"),
-        "alkstore.get_history('q', 1)": ("worker", "operator"),
-        "alkstore.cancel_batch('q', 1)": ("operator",),
+        "alkstore.get_history('q', 1)": ("worker", "viewer", "operator"),
+        "alkstore.get_status('q', 1)": ("application", "worker", "viewer", "operator"),
+        "alkstore.get_child_results('q', 1)": ("worker", "viewer", "operator"),
+        "alkstore.set_progress('q', 1, 1, NULL)": ("worker", "operator"),
+        "alkstore.cancel_batch('q', 1)": ("application", "operator",),
         "alkstore.erase_tenant('t')": ("operator",),
         "alkstore.purge_history('q', 0)": ("operator",),
         "alkstore.set_shared_limit('q')": ("operator",),
         "alkstore.shared_limits": ("worker", "viewer", "operator"),
         "alkstore.dead_job_details": ("viewer", "operator"),
-        "alkstore.get_batch('q', 1)": ("producer", "worker", "viewer", "operator"),
+        "alkstore.get_batch('q', 1)": ("application", "producer", "worker", "viewer", "operator"),
         "alkstore.get_parent('q', 1)": ("producer", "worker", "operator"),
         "alkstore.batches": ("viewer", "operator"),
         "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
@@ -460,6 +463,12 @@ def test_roles_on_a_router_of_0_11_0_can_serve_tenants(
     databases.drop(name)
 
 
+def test_a_status_needs_its_queue(pg_url: str) -> None:
+    with pytest.raises(psycopg.Error, match="invalid_name: a router needs the queue") as caught:
+        rows(pg_url, "SELECT * FROM alkstore.get_status(NULL, 1)")
+    assert caught.value.sqlstate == "AK001"
+
+
 def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
     pg_url: str, shards: list[str]
 ) -> None:
@@ -478,6 +487,8 @@ def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
 
         connection.execute("SET TRANSACTION READ ONLY")
         assert select(f"* FROM alkstore.get_parent('a', {child})") == [("a", parent, "started")]
+        assert select(f"state, dead FROM alkstore.get_status('a', {parent})") == [("running", 1)]
+        assert select(f"* FROM alkstore.get_child_results('a', {parent})") == []
         assert select(f"total, dead FROM alkstore.get_batch('a', {parent})") == [(1, 1)]
         connection.commit()
         assert select(f"* FROM alkstore.cancel_batch('a', {parent})") == [(1, True)]

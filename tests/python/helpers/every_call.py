@@ -127,7 +127,12 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     (notice,) = call("claim", queue, "worker")
     assert call("is_notice", queue, notice[0]) is True
     assert notice[2]["job_id"] == debounced
+    assert call("set_progress", queue, notice[0], 1, "50") is True
+    assert call("set_result", queue, notice[0], 1, payload) is True
     assert call("ack", queue, notice[0], 1) is True
+    (status,) = call("get_status", queue, notice[0])
+    assert (status[2], *status[9:11]) == ("succeeded", 50, {"b": 1})
+    assert call("get_child_results", queue, notice[0]) == []
     assert call("set_history", queue) is True
     assert call("set_dead_notice", queue) is True
     parent, child = (call("enqueue", queue, payload) for _ in range(2))

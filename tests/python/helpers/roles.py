@@ -9,7 +9,7 @@ from urllib.parse import quote, urlsplit
 import psycopg
 from psycopg import sql
 
-KINDS = ("producer", "worker", "scheduler", "viewer", "operator")
+KINDS = ("application", "producer", "worker", "scheduler", "viewer", "operator")
 PASSWORD = "secret"
 
 _numbers = itertools.count(1)

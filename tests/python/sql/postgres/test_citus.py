@@ -36,6 +36,7 @@ def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> No
             ("mail._batch", None, "mail._child"),
             ("mail._batch_tally", None, "mail._batch"),
             ("mail._ended_batch", None, "mail._batch_tally"),
+            ("mail._status", None, "mail._ended_batch"),
         ]
         assert {name.removeprefix("mail.") for name, *_ in moved} == MOVED
 

@@ -66,12 +66,12 @@ def test_each_role_can_read_the_views_that_it_was_granted(site, kind):
         SELECT relname FROM pg_class WHERE relname = ANY (alkstore._rights('{kind}'))
         AND relkind = 'v' AND relnamespace = '{site.schema}'::regnamespace"""
     views = site.sql(granted)
-    assert views
+    assert views or kind == "application"
     for (view,) in views:
         site.sql(f"TABLE alkstore.{view}", kind)
 
 
-@pytest.mark.parametrize("kind", ["producer", "scheduler"])
+@pytest.mark.parametrize("kind", ["application", "producer", "scheduler"])
 def test_a_role_without_views_on_jobs_cannot_read_their_table(site, kind):
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         site.sql("TABLE alkstore._job", kind)
@@ -203,6 +203,40 @@ def test_batches_of_0_13_0_are_counted_repaired_and_cancelled(cluster):
             "SELECT job_id, cancelled FROM alkstore.batches WHERE state = 'cancelled' ORDER BY 1"
         )
         assert site.sql(ended, "viewer") == [(1, 2), (2, 1), (3, 3)]
+
+
+def test_progress_and_results_work_after_an_upgrade_from_0_13_0(cluster):
+    with cluster.installed("0.13.0") as site:
+
+        def run(query, kind="operator"):
+            return site.sql(f"SELECT {query}", kind)
+
+        child = "'q/tenant=t'"
+        run("alkstore.set_history('q', 600), alkstore.enqueue('q', '1')")
+        run(f"alkstore.enqueue_batch({child}, '[2, 3, 4, 5]')")
+        run(f"alkstore.add_children('q', 1, {child}, '{{2, 3, 4, 5}}')")
+        run(f"alkstore.claim({child}, 'w', 3)")
+        alkstore.install(site.owner, schema=site.schema)
+        for call in ("set_progress", "set_result"):
+            run(f"alkstore.{call}({child}, n, 1, n) FROM generate_series(2, 4) n", "worker")
+        run(f"alkstore.settle_batch({child}, '{{2, 3, 4}}', '{{1, 1, 1}}', '{{ack, fail, fail}}')")
+        run(f"alkstore.revive({child}, 3), alkstore.cancel({child}, 3)")
+        statuses = """
+            state, progress, result, total
+            FROM generate_series(1, 6) n, alkstore.get_status(NULL, n)"""
+        assert run(statuses, "viewer") == [
+            ("waiting", None, None, 4),
+            ("succeeded", 2, 2, None),
+            ("cancelled", 3, None, None),
+            ("dead", 4, None, None),
+            ("waiting", None, None, None),
+            ("unknown", None, None, None),
+        ]
+        assert run("job_id, result FROM alkstore.get_child_results('q', 1)", "worker") == [(2, 2)]
+        assert run("* FROM alkstore.cancel_batch('q', 1)") == [(2, True)]
+        assert run("* FROM alkstore.erase_tenant('t')") == [(7, True)]
+        assert run("* FROM alkstore.purge_history('q', 0)") == [(2, True)]
+        assert site.sql("TABLE alkstore._status") == []
 
 
 def test_tenants_share_a_limit_and_can_be_inspected_and_erased(cluster):

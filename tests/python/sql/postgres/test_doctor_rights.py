@@ -117,6 +117,15 @@ def test_a_role_that_lacks_a_privilege_is_reported(
     assert doctor_db.findings() == []
 
 
+def test_an_application_is_not_an_incomplete_producer_or_operator(
+    doctor_db: DoctorDatabase, clerk: psycopg.Connection
+) -> None:
+    """[doctor]"""
+    for kind in ("application", "worker", "viewer", "scheduler", "producer"):
+        doctor_db.run(f"SELECT alkstore.grant_{kind}('clerk')")
+        assert doctor_db.findings() == [], kind
+
+
 def test_manual_grants_are_reported_only_if_they_are_unusable(
     doctor_db: DoctorDatabase, clerk: psycopg.Connection
 ) -> None:
@@ -133,7 +142,8 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         "_jobs_by_expiry, _jobs_by_id, _jobs_by_queue_death, _jobs_by_serial_key, _now, "
         "_postponed_parents, _rights, "
         "_task_name, activity, batches, child_jobs, consumers, dead_job_details, dead_jobs, "
-        "doctor, finished_job_details, get_batch, job_history, jobs, limit_usage, "
+        "doctor, finished_job_details, get_batch, get_child_results, get_history, get_job, "
+        "get_status, job_history, jobs, limit_usage, "
         "limits, live_job_details, locks, planned_runs, queue_settings, queue_totals, "
         "schedule_details, schedule_status, schedules, shared_limits, streams, tenant_stats, "
         "version, workers"

@@ -133,6 +133,10 @@ CALLS = [
     ("set_history('p', 60)", []),
     ("set_dead_notice('p', 'q')", []),
     ("claim('p', 'w')", []),
+    ("set_progress('p', 12, 1, '1')", []),
+    ("set_result('p', 12, 1, '1')", []),
+    ("get_status('p', 12)", []),
+    ("get_child_results('p', 12)", []),
     ("fail('p', 12, 1)", ["q"]),  # the notice
     ("get_history('p', 12)", []),
     ("is_notice('p', 12)", []),

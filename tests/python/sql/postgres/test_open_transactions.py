@@ -39,6 +39,8 @@ CALLS = [
     *(f"{call}('q', {job}, 1)" for call in ("ack", "retry", "release", "fail") for job in (4, 7)),
     "release('q', 4, 1, 60)",
     "heartbeat('q', 4, 1)",
+    "set_progress('q', 4, 1, '0')",
+    "set_result('q', 7, 1, '0') WHERE alkstore.set_history('q', 60)",
     "claim_with_capacity('q', 'holder', 100, 0)",
     "claim_with_capacity('q', 'holder', 100, 1, true, 'holder', 1)",
     "find_claims('q', 'holder', 1)",
@@ -95,7 +97,7 @@ CALLS = [
 WRITE_NO_ROW = {
     *("get_job", "outbox_get_job", "next_due", "read_stream", "last_offset", "payload_limit"),
     *("version", "wake_channel", "mute", "notify_default", "get_history", "active_tenants"),
-    *("is_notice", "get_batch", "get_parent"),
+    *("is_notice", "get_batch", "get_parent", "get_status", "get_child_results"),
 }
 
 

@@ -62,7 +62,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         "_rights",
         "_doctor_jobs",
         "_task_name",
-        "get_batch",
+        *("get_batch", "get_job", "get_history", "get_status", "get_child_results"),
     }
     assert can["operator"] == (public - OWNER_ONLY) | {
         "_now",
@@ -123,6 +123,7 @@ WORK = """
     SELECT * FROM alkstore.claim('q', 'w', 5);
     SELECT * FROM alkstore.limits; SELECT * FROM alkstore.limit_usage;
     SELECT alkstore.set_limit('q', 8, 2000), alkstore.release('q', 0, 1, 60);
+    SELECT alkstore.set_progress('q', 5, 1, '1'), alkstore.set_result('q', 5, 1, '2');
     SELECT alkstore.heartbeat('q', 1, 1, 60), alkstore.release('q', 2, 1), alkstore.retry('q', 3, 1, 'e'),
         alkstore.fail('q', 4, 1, 'e'), alkstore.ack('q', 5, 1), alkstore.ack_batch('q', '{1}', '{1}'),
         alkstore.cancel('q', 6);
@@ -130,6 +131,7 @@ WORK = """
     SELECT * FROM alkstore.get_history('q', 3); SELECT * FROM alkstore.job_history; SELECT * FROM alkstore.queue_settings;
     SELECT alkstore.reschedule('q', 3, 0), alkstore.enqueue('keyed', '1', unique_key => 'u');
     SELECT alkstore.is_notice('q', 3);
+    SELECT alkstore.get_status('q', 5), alkstore.get_child_results('q', 5);
     SELECT alkstore.replace_job('keyed', 'u', '2', 1, 600);
     SELECT alkstore.add_children('batch', alkstore.enqueue('batch', '1'), 'batch', ARRAY[alkstore.enqueue('batch', '2')]);
     SELECT alkstore.cancel(queue, job_id) FROM alkstore.child_jobs; SELECT alkstore.claim('batch', 'w');

@@ -214,6 +214,7 @@ TENANT_VIEWS = {"queue_totals", "tenant_stats"}
 # Every role that can read the schedules view gets these.
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
 DETAIL_VIEWS = {"live_job_details", "dead_job_details", "finished_job_details"}
+STATUS_CALLS = {"get_status", "get_child_results"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
@@ -231,8 +232,8 @@ GAINED_BY_HAND = {
         "queue_settings",
         "shared_limits",
     },
-    "FUNCTION alkstore.ack": {"settle_batch"},
-    "FUNCTION alkstore.ack_batch": {"settle_batch"},
+    "FUNCTION alkstore.ack": {"settle_batch", "set_result"},
+    "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result"},
     "FUNCTION alkstore.cancel": {"cancel_batch"},
     "FUNCTION alkstore.set_limit": {"set_shared_limit"},
     "FUNCTION alkstore.discard": set(),
@@ -293,7 +294,7 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
     assert (
         rights(old, single)
         == {"USAGE", "claim*", "_now*", "jobs", "job_history", "child_jobs", "batches", "get_batch"}
-        | {"_task_name", *DETAIL_VIEWS}
+        | {"_task_name", *DETAIL_VIEWS, *STATUS_CALLS}
         | ORDER_VIEWS
         | LIMIT_VIEWS
         | CLAIM_CALLS
@@ -325,11 +326,11 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     old.execute(installer("postgres").encode())
     tables = {"_queue_limit", "_receipt", "_schedule_detail", "_planned_run"}
     tables |= {"_queue_setting", "_attempt", "_child", "_schedule_state"}
-    tables |= {"_batch", "_batch_tally", "_ended_batch", "_deletion_scan"}
+    tables |= {"_batch", "_batch_tally", "_ended_batch", "_deletion_scan", "_status"}
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
-    views |= DETAIL_VIEWS | {"_task_name", "batches", "get_batch", "shared_limits"}
+    views |= DETAIL_VIEWS | STATUS_CALLS | {"_task_name", "batches", "get_batch", "shared_limits"}
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
@@ -376,6 +377,8 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     }
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
     viewer |= TENANT_VIEWS | DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
+    worker |= STATUS_CALLS | {"set_progress", "set_result"}
+    viewer |= STATUS_CALLS | {"get_history"}
     producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
     operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
     operator |= {"set_shared_limit", "erase_tenant", "purge_history"}
@@ -385,11 +388,11 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         "producer": producer,
         "worker": worker | {"child_jobs"},
         "scheduler": scheduler,
-        "viewer": viewer | {"child_jobs", "_postponed_parents"},
+        "viewer": viewer | {"child_jobs", "get_job", "_postponed_parents"},
         "operator": worker | scheduler | viewer | operator,
     }
     with closing(Roles(url)) as roles:
-        urls = {kind: roles.create(kind) for kind in KINDS}
+        urls = {kind: roles.create(kind) for kind in expected}
         urls |= {item: create_role(roles, item) for item in GAINED_BY_HAND}
         before = {key: rights(roles.owner, role) for key, role in urls.items()}
         upgrade()

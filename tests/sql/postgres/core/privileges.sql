@@ -1,6 +1,6 @@
 -- privileges: what each role may do, and that nobody else may do anything
 BEGIN;
-SELECT plan(33);
+SELECT plan(34);
 
 -- Every right of a grantee on anything in the schema; with no grantee, of everybody but the owner. PUBLIC is 0.
 CREATE FUNCTION pg_temp.rights(grantee oid DEFAULT NULL) RETURNS SETOF text
@@ -59,9 +59,10 @@ SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_ba
   '[privileges] a producer can enqueue, replace a job, add children, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
-  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_batch,get_history,get_job,get_parent,
+  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_out,claim,claim_with_capacity,fail,find_claims,get_batch,get_child_results,
+    get_history,get_job,get_parent,get_status,
     heartbeat,is_notice,last_offset,mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
-    renew_lock,retry,save_offset,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
+    renew_lock,retry,save_offset,set_progress,set_result,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
 SELECT is(
   pg_temp.calls('scheduler'),
@@ -69,8 +70,8 @@ SELECT is(
     set_schedule,trigger_run,trigger_schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
-  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_task_name,get_batch,version}',
-  '[viewer] a viewer can call get_batch and version, and nothing else; what is private is for the views');
+  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_task_name,get_batch,get_child_results,get_history,get_job,get_status,version}',
+  '[viewer] a viewer can look up a job and the version, and nothing else; what is private is for the views');
 SELECT is(
   pg_temp.calls('operator'),
   ARRAY(
@@ -86,7 +87,7 @@ SELECT is(
     WHERE p.pronamespace = 'alkstore'::regnamespace AND left(p.proname, 1) <> '_'
       AND NOT p.proname::text = ANY (pg_temp.calls('operator'))
     ORDER BY 1),
-  '{grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
+  '{grant_application,grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
   '[privileges] only granting and revoking is left to the owner');
 
 SELECT is(
@@ -170,7 +171,7 @@ SELECT is(
     SELECT p.proname::text FROM pg_proc p
     WHERE p.pronamespace = 'alkstore'::regnamespace AND left(p.proname, 1) <> '_' AND NOT p.prosecdef
     ORDER BY 1),
-  '{grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
+  '{grant_application,grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
   '[privileges] what users call runs with the rights of the owner, granting with those of the caller');
 SELECT is(
   ARRAY(
@@ -230,7 +231,7 @@ SELECT is(
   ARRAY(
     SELECT DISTINCT concat_ws(' ', name, pg_temp.tried(current_user, format('SELECT alkstore.%s(%L)', f, name))) COLLATE "C" FROM
       unnest('{nobody here,worker2,public,PUBLIC,current_user,"\"worker\"",worker;DROP ROLE worker}'::text[]) name,
-      unnest('{grant_producer,grant_worker,grant_scheduler,grant_viewer,grant_operator,revoke_all}'::text[]) f
+      unnest('{grant_application,grant_producer,grant_worker,grant_scheduler,grant_viewer,grant_operator,revoke_all}'::text[]) f
     ORDER BY 1),
   ARRAY(
     SELECT concat_ws(' ', name, '42704') COLLATE "C" FROM
@@ -243,7 +244,7 @@ SELECT throws_ok(
 SELECT is(
   ARRAY(
     SELECT DISTINCT pg_temp.tried(current_user, format('SELECT alkstore.%s(%L)', f, name)) FROM
-      unnest(ARRAY['', NULL]) name, unnest('{grant_producer,grant_worker,grant_scheduler,grant_viewer,grant_operator,revoke_all}'::text[]) f
+      unnest(ARRAY['', NULL]) name, unnest('{grant_application,grant_producer,grant_worker,grant_scheduler,grant_viewer,grant_operator,revoke_all}'::text[]) f
     ORDER BY 1),
   '{22004,42704}', '[privileges] a name is needed');
 SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] a refused grant grants nothing');
@@ -267,6 +268,16 @@ SELECT is(
   ARRAY(SELECT r FROM pg_temp.rights('producer'::regrole) r WHERE r ~ ' relation ' ORDER BY 1),
   '{producer SELECT relation _child,producer SELECT relation child_jobs}',
   '[privileges] on Citus, a role also gets the job tables of its views');
+
+CREATE ROLE application;
+SELECT alkstore.grant_application('application');
+SELECT is(
+  ARRAY(SELECT pg_temp.rights('application'::regrole)),
+  ARRAY(
+    SELECT 'application EXECUTE function ' || f
+    FROM unnest('{cancel,cancel_batch,enqueue,enqueue_batch,get_batch,get_status,payload_limit,version}'::text[]) f)
+    || 'application USAGE schema alkstore'::text,
+  '[privileges] an application can enqueue, follow and cancel jobs, and nothing else');
 
 SELECT * FROM finish();
 ROLLBACK;
