@@ -8,7 +8,7 @@ from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
 from ..calls.arguments import NOTICE_TENANT, split_tenant
-from ..errors import is_missing_privilege
+from ..errors import InvalidOption, is_missing_privilege
 from ..job import Limit
 from ..store import Store
 from .dead_jobs import DeadHook, default_notice_queue
@@ -100,6 +100,21 @@ class QueueSettings:
     # keep_s by queue. The key None stands for all of the application's other queues.
     history: dict[str | None, int | None] = field(default_factory=dict)
     hook: DeadHook | None = None
+    results: dict[str, str] = field(default_factory=dict)  # the queues of tasks with keep_result
+
+    def check_results(self, store: Store, declared: Declared) -> None:
+        """Raise InvalidOption if a task keeps results in a queue that will have no history."""
+        if not self.results:
+            return
+        rows = store._execute(store._calls.queue_settings)
+        values = {("set_history", queue): keep_s for queue, keep_s, _ in rows} | declared
+        for task, queue in self.results.items():
+            base = split_tenant(queue)[0]
+            if not (values.get(("set_history", queue)) or values.get(("set_history", base))):
+                raise InvalidOption(
+                    f"invalid_option: task {task!r} has keep_result=True, but queue {queue!r} has "
+                    f"no history to keep results in: declare app.history({base!r}, keep_s=86400)"
+                )
 
     def notice_queues(self) -> list[str]:
         """Return the queue that the hook names, which a worker serves by default."""
@@ -143,7 +158,8 @@ class QueueSettings:
 
     def store_in(self, store: Store, queues: Iterable[str], served: Collection[str]) -> None:
         """Store the settings without a worker, for the test helpers."""
-        for change in differing(store, self.declared(queues, served)):
+        self.check_results(store, declared := self.declared(queues, served))
+        for change in differing(store, declared):
             try:
                 change.apply(store)
             except Exception as error:

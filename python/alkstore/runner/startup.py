@@ -127,6 +127,8 @@ class Startup:
         refused = [change for change in changes + unread if not role.may(change.call)]
 
         claiming = ["claim_with_capacity", "settle_batch"]
+        if self.application.settings.results:
+            claiming += ["set_result", "queue_settings"]
         if not role.may(*claiming):
             problems["worker"] = f"cannot run jobs: {role.denial(claiming)}"
         elif unread:
@@ -145,6 +147,7 @@ class Startup:
             or any(change.is_needed_for(self._served) for change in refused + unread)
         ):
             raise AlkstoreError(role.advice(problems, refused))
+        self.application.settings.check_results(self.application.store, self.settings)
         if problems:
             log.warning("%s", role.advice(problems, refused))
         self._changes = [change for change in changes if change not in refused]

@@ -13,7 +13,7 @@ from types import FrameType
 from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
 from uuid import UUID
 
-from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
+from ..calls.arguments import Duration, at_least, public_name, seconds, short_repr, sized_name
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
@@ -34,7 +34,7 @@ from ..runner.declarations import (
 from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
-from .arguments import Parameters
+from .arguments import Parameters, ReturnValue
 from .batches import PreparedCall, Tree
 from .continuation import Continuation
 from .database import Database
@@ -61,6 +61,7 @@ class TaskOptions(TypedDict, total=False):
     timeout_s: Duration | None
     schedule: str | Cron | Daily | None
     retry_on: type[BaseException] | tuple[type[BaseException], ...] | None
+    keep_result: bool | None
     max_attempts: int | None
     priority: int | None
     expires_s: Duration | None
@@ -147,6 +148,8 @@ class App:
             timeout_s: How long an attempt may run. None uses the worker's `timeout_s`.
             retry_on: An exception class, or a tuple of them. Any other exception moves the job to
                 the dead-letter queue at once. `Retry`, time limits and crashes are still retried.
+            keep_result: Store the return value, up to 1 MiB of JSON, for `Task.get_status()`. The
+                queue needs `App.history()`. If the value cannot be stored, the job still succeeds.
             schedule: Also run the task periodically, without arguments. Pass an interval such as
                 `"@every 5m"`, a `Cron` or a `Daily`.
 
@@ -405,6 +408,10 @@ class App:
         parameters = Parameters(name, function, local_names)
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
+        if not isinstance(keep_result := options.get("keep_result"), bool | None):
+            raise InvalidOption(
+                f"invalid_option: keep_result must be True or False, not {short_repr(keep_result)}"
+            )
         declared = job_options(options)
         queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(
@@ -420,6 +427,7 @@ class App:
             queue_options,
             retry_on=exception_classes(options.get("retry_on")),
             app_queues=self._queues,
+            result=ReturnValue(parameters) if keep_result else None,
         )
         queue = "default" if options.get("queue") is None else options["queue"]
         others = {key: value for key, value in declared.items() if key not in QUEUE_ARGUMENTS}
@@ -429,6 +437,9 @@ class App:
             schedule = validate_schedule(options["schedule"])
             self._periodic.append(PeriodicTask.calling(name, schedule, task.queue, declared))
         self._definitions[name] = definition
+        if keep_result:
+            self._settings.results[name] = task.queue
+            self._routes.clear()  # any task can be the parent of this one
         self._queues.add(task.queue)
         self._modules.append(_module_of(caller))
         return task
@@ -459,6 +470,8 @@ class App:
             )
         for definition in self._definitions.values():
             definition.parameters.resolve()
+            if definition.result:
+                definition.result.resolve()
         database, declared = self._database, (self._periodic, self._limits, self._settings)
         with naming_grants(database.resolved_target, database.options["schema"], *declared):
             store = self.store

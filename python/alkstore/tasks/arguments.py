@@ -28,11 +28,12 @@ from pydantic import (
     ValidationError,
 )
 
-from ..calls.arguments import is_storable, short_repr
+from ..calls.arguments import RawJson, is_storable, short_repr
 from ..errors import InvalidPayload
 from ..runner.declarations import call_signature
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
+_RETURN = "return"  # no parameter can have this name
 _MAX_REPORTED_ERRORS = 5
 # These bound the memory for a task with `*args` or `**kwargs`, which has any number of bindings.
 _MAX_CACHED_BINDINGS = 32
@@ -85,9 +86,16 @@ class Parameters:
 
     def _codec(self, name: str) -> _Codec:
         if name not in self._codecs:
-            parameter = self.signature.parameters[name]
-            annotation = Any if parameter.annotation is parameter.empty else parameter.annotation
-            problem = f"task {self._task!r} cannot use the annotation of its parameter {name!r}"
+            if name == _RETURN:
+                annotation = call_signature(self._function).return_annotation
+                if annotation in (None, "None"):  # such a task can still call set_result()
+                    annotation = Any
+                subject = "its return annotation for keep_result"
+            else:
+                annotation = self.signature.parameters[name].annotation
+                subject = f"the annotation of its parameter {name!r}"
+            annotation = Any if annotation is inspect.Signature.empty else annotation
+            problem = f"task {self._task!r} cannot use {subject}"
             try:
                 self._codecs[name] = _Codec(annotation, self._global_names, self._local_names)
             except NameError as error:
@@ -120,7 +128,7 @@ class Parameters:
     @cached_property
     def _has_decimal(self) -> bool:
         self.resolve()
-        return any(codec.has_decimal for codec in self._codecs.values())
+        return any(codec.has_decimal for codec in [*self._codecs.values()])
 
     def _convert(
         self,
@@ -158,6 +166,31 @@ class Parameters:
     def _invalid(self, reason: Exception) -> InvalidPayload:
         kind = WrongType if isinstance(reason, WrongType) else InvalidPayload
         return kind(f"invalid_payload: invalid arguments for task {self._task!r}: {reason}")
+
+
+class ReturnValue:
+    """Converts the results of a task, guided by its return annotation."""
+
+    def __init__(self, parameters: Parameters) -> None:
+        self._parameters = parameters
+        with suppress(NameError):  # a forward reference is resolved at first use
+            self.resolve()
+
+    def resolve(self) -> _Codec:
+        """Evaluate the annotation. Raises NameError or TypeError if it cannot be used."""
+        return self._parameters._codec(_RETURN)
+
+    def encode(self, value: Any) -> Any:
+        codec = self.resolve()
+        try:
+            return value if is_plain(value, codec.scalar_types) else codec.encode("result", value)
+        except InvalidPayload as error:
+            raise InvalidPayload(str(error).replace("the task would", "a reader would")) from None
+
+    def restore(self, encoded: Any) -> Any:
+        if isinstance(encoded, RawJson):
+            raise InvalidPayload("Python cannot decode its JSON")
+        return self.resolve().restore("result", encoded)
 
 
 class _Codec:

@@ -22,6 +22,7 @@ from ..runner.dead_jobs import (
     verify_notice,
 )
 from ..runner.periodic import is_timer_job, run_timer_job
+from ..runner.results import AttemptResult, restoring_children
 from ..runner.settings import QueueSettings
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
@@ -49,12 +50,14 @@ def route(
     if (found := cache.get(name)) is None:
         if name not in tasks:
             raise unknown_task(job, name, "the worker's app has no task with this name")
-        found = cache[name] = _route_of(tasks[name])
+        found = cache[name] = _route_of(tasks[name], tasks)
     return found
 
 
-def _route_of(task: Definition) -> Route:
+def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
     """Return the handler and time limit for the jobs of a task."""
+    codecs = {name: each.result for name, each in tasks.items() if each.result}
+    restoring = partial(restoring_children, codecs) if codecs else None
     call: _AsyncCall
     if is_async(task.function):
         call = _await
@@ -63,8 +66,8 @@ def _route_of(task: Definition) -> Route:
     elif any(map(is_async_middleware, task.middleware)):
         call = _call_sync
     else:
-        return Route(partial(_run, task), task.timeout_s)
-    return Route(partial(_run_async, task, call), task.timeout_s)
+        return Route(partial(_run, task, restoring), task.timeout_s)
+    return Route(partial(_run_async, task, restoring, call), task.timeout_s)
 
 
 def _hook_route(hook: Callable[..., Any], find: FindSignature) -> Route:
@@ -89,29 +92,47 @@ def _signature(tasks: Mapping[str, Definition], name: str) -> inspect.Signature 
     return tasks[name].parameters.signature if name in tasks else None
 
 
-def _run(task: Definition, job: JobHandle[Any]) -> None:
+def _run(task: Definition, restoring: object, job: JobHandle[Any]) -> None:
+    if restoring:
+        job.__dict__["_restoring"] = restoring
+    kept = task.result and AttemptResult(job, task.name, task.result)
     with (
         attempt(task.name, job, task.retry_on),
         applied(task.middleware, _context(task, job)) if task.middleware else _NO_MIDDLEWARE,
     ):
-        check_result(_bind(task, job)())
+        check_result(value := _bind(task, job)())
         if (timeout := job._timeout) is not None:
             raise timeout  # the job has failed, and the middleware must see that
+        if kept:
+            kept.returned(value)
+    if kept:
+        kept.store(job)
 
 
-async def _run_async(task: Definition, call: _AsyncCall, job: JobHandle[Any]) -> None:
+async def _run_async(
+    task: Definition, restoring: object, call: _AsyncCall, job: JobHandle[Any]
+) -> None:
+    if restoring:
+        job.__dict__["_restoring"] = restoring
+    kept = task.result and AttemptResult(job, task.name, task.result)
     with attempt(task.name, job, task.retry_on):
         if not task.middleware:
-            check_result(await call(_bind(task, job), job))
-            return
-        async with applied_async(task.middleware, _context(task, job)):
-            try:
-                check_result(await call(_bind(task, job), job))
-            except asyncio.CancelledError as error:
-                if (timeout := job._timeout) is None:
-                    raise
-                # Middleware would not take a cancellation for a failure.
-                raise timeout from error
+            check_result(value := await call(_bind(task, job), job))
+            if kept:
+                kept.returned(value)
+        else:
+            async with applied_async(task.middleware, _context(task, job)):
+                try:
+                    check_result(value := await call(_bind(task, job), job))
+                except asyncio.CancelledError as error:
+                    if (timeout := job._timeout) is None:
+                        raise
+                    # Middleware would not take a cancellation for a failure.
+                    raise timeout from error
+                if kept:
+                    kept.returned(value)
+    if kept:
+        await kept.astore(job)
 
 
 def _await(function: Callable[[], Any], job: JobHandle[Any]) -> Any:

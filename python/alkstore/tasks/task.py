@@ -7,6 +7,7 @@ from collections.abc import (
     AsyncIterator,
     Callable,
     Container,
+    Coroutine,
     Iterable,
     Iterator,
     Mapping,
@@ -31,23 +32,26 @@ from typing_extensions import TypeVar
 from ..calls.arguments import Duration, payload_text, public_name, short_repr, split_tenant
 from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_calls
+from ..calls.status import Counts, Status
 from ..calls.transaction import AsyncTx, SyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Limit, Progress
 from ..queue import Queue
-from ..runner import debounce
+from ..runner import debounce, waiting
 from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import mark_if_from_hook
 from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
 from ..runner.keyed_schedules import KeyedSchedules, TaskSchedule
+from ..runner.results import restored
 from ..store import Store, StoreCalls
-from .arguments import Parameters
+from .arguments import Parameters, ReturnValue
 from .batches import Batch, Enqueueing, PreparedCall, shared_tx
 from .database import Database
 from .middleware import Middleware, TaskContext, applied, applied_async
 
 P = ParamSpec("P")
 R = TypeVar("R")
+T = TypeVar("T")
 JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
 
 SyncOrAsyncTx: TypeAlias = SyncTx | AsyncTx
@@ -91,6 +95,7 @@ class Definition:
     queue_options: Mapping[str, Any]
     retry_on: tuple[type[BaseException], ...] | None = None
     app_queues: Container[str] = ()
+    result: ReturnValue | None = None  # with keep_result
 
     def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
         """Like `find_queue`, but only the base queue is cached, because tenants are unbounded."""
@@ -241,6 +246,82 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.get_job()`."""
         store = await self._async_store()
         return await store.queue(self.queue).get_job(job_id, tx=self._options.get("tx"))
+
+    @overload
+    def get_status(self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int) -> Status[T]: ...
+    @overload
+    def get_status(self, job_id: int) -> Status[R]: ...
+    def get_status(self, job_id: int) -> Status[Any]:
+        """Return the state, progress, result and error of a job in the task's queue or tenant.
+
+        With `keep_result`, the result is restored from the return annotation. If the queue has no
+        history, the state of a job that has succeeded or was cancelled is `unknown`.
+        """
+        status = self._store().queue(self.queue).get_status(job_id, tx=self._options.get("tx"))
+        return restored(status, self._definition.result)
+
+    @overload
+    async def aget_status(
+        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int
+    ) -> Status[T]: ...
+    @overload
+    async def aget_status(self, job_id: int) -> Status[R]: ...
+    async def aget_status(self, job_id: int) -> Status[Any]:
+        """The async version of `Task.get_status()`."""
+        store = await self._async_store()
+        status = await store.queue(self.queue).get_status(job_id, tx=self._options.get("tx"))
+        return restored(status, self._definition.result)
+
+    @overload
+    def wait(
+        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration
+    ) -> Status[T]: ...
+    @overload
+    def wait(self, job_id: int, *, timeout_s: Duration) -> Status[R]: ...
+    def wait(self, job_id: int, *, timeout_s: Duration) -> Status[Any]:
+        """Wait until a job's state is `succeeded`, `dead`, `cancelled` or `unknown`.
+
+        A job whose enqueue has not been committed is `unknown`.
+
+        Returns:
+            The job's status, as from `Task.get_status()`.
+
+        Raises:
+            TimeoutError: The job has not ended after `timeout_s`. It is not cancelled.
+            InvalidOption: The task has a `tx` from `Task.using()`.
+        """
+        self._refuse_wait_in_tx()
+        status = waiting.wait(self._store(), self.queue, job_id, timeout_s)
+        return restored(status, self._definition.result)
+
+    @overload
+    async def await_job(
+        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration
+    ) -> Status[T]: ...
+    @overload
+    async def await_job(self, job_id: int, *, timeout_s: Duration) -> Status[R]: ...
+    async def await_job(self, job_id: int, *, timeout_s: Duration) -> Status[Any]:
+        """The async version of `Task.wait()`."""
+        self._refuse_wait_in_tx()
+        store = await self._database.async_store()
+        status = await waiting.await_job(store, self.queue, job_id, timeout_s)
+        return restored(status, self._definition.result)
+
+    def _refuse_wait_in_tx(self) -> None:
+        if self._options.get("tx") is not None:
+            raise InvalidOption(
+                "invalid_option: a wait cannot use tx, because workers see a job only after the "
+                "commit: commit, and then wait without using(tx=...)"
+            )
+
+    def get_counts(self) -> Counts:
+        """Count the jobs of all tasks in this task's queue or tenant. See `Queue.get_counts()`."""
+        return self._store().queue(self.queue).get_counts(tx=self._options.get("tx"))
+
+    async def aget_counts(self) -> Counts:
+        """The async version of `Task.get_counts()`."""
+        store = await self._async_store()
+        return await store.queue(self.queue).get_counts(tx=self._options.get("tx"))
 
     def get_history(self, job_id: int) -> list[Attempt]:
         """Return the recorded attempts of a job in the task's queue or tenant, oldest first."""

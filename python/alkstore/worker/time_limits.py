@@ -68,7 +68,7 @@ class TimeLimits:
         self._overdue = {c: limit for c, limit in self._overdue.items() if c in limits}
         self._is_held_up = False
         for claimed, limit in limits.items():
-            if limit.overdue_at <= now and claimed not in self._overdue:
+            if limit.overdue_at <= now and claimed not in self._overdue and claimed.job._is_timed:
                 if limit.executor.run_s(claimed) < limit.timeout_s + _GRACE_S:
                     self._is_held_up = True
                 else:

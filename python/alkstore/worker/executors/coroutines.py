@@ -297,7 +297,7 @@ class CoroutineExecutor(InProcessExecutor):
         timer = self._timers[claimed]
         if (left_s := limit_s - self.run_s(claimed)) > 0:
             timer.handle = self._loop.call_later(left_s, self._on_timer, claimed, limit_s)
-        else:
+        elif claimed.job._is_timed:
             claimed.job._time_out(claimed.job._timeout or timeout_error(limit_s))
             self._tasks[claimed].cancel()
 

@@ -36,6 +36,7 @@ from .messages import (
     Finished,
     LifespanEnded,
     Ready,
+    Returned,
     Settling,
     Setup,
     StartFailed,
@@ -232,6 +233,10 @@ class _ChildJob(JobHandle[Any]):
     def _settle_call(self, name: str, **arguments: str | int | None) -> Call[bool]:
         self.channel.send(Settling(self.id, self.attempt, None))
         return super()._settle_call(name, **arguments).then(partial(self._report_settled, name))
+
+    def _end_time_limit(self) -> None:
+        super()._end_time_limit()
+        self.channel.send(Returned())
 
     def _report_settled(self, name: str, succeeded: bool) -> bool:
         if succeeded:

@@ -38,6 +38,7 @@ from .messages import (
     LifespanEnded,
     Logged,
     Ready,
+    Returned,
     Settling,
     Setup,
     StartFailed,
@@ -431,6 +432,8 @@ class Slot:
         while not isinstance(end := self._receive(child, deadline), Finished | Exited):
             if isinstance(end, TimedOut):
                 awaiting, deadline = end.stack, time.monotonic() + _CLEANUP_TIMEOUT_S
+            if isinstance(end, Returned) and not awaiting:
+                deadline = inf
             if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:
                 # The handler may be waiting for a background task that no longer exists.
                 deadline = min(deadline, time.monotonic() + drain_s + _CLEANUP_TIMEOUT_S)

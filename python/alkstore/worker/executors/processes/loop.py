@@ -50,9 +50,10 @@ class Loop:
             return await handling
 
         def expire(task: asyncio.Task[Any], error: TimeoutError) -> None:
-            on_timeout(_stack_of(handling))
-            job._time_out(error)
-            task.cancel()
+            if job._is_timed:
+                on_timeout(_stack_of(handling))
+                job._time_out(error)
+                task.cancel()
 
         task, timeout = asyncio.current_task(), timeout_error(route.timeout_s)
         assert task is not None

@@ -67,6 +67,10 @@ class Settling(NamedTuple):
     call: str | None
 
 
+class Returned:
+    """The task has returned, so its time limit no longer applies."""
+
+
 class TimedOut(NamedTuple):
     """An async handler has reached its time limit, and is about to be cancelled."""
 
