@@ -83,10 +83,12 @@ TOPICS = {
     },
     "Status, progress and results": {
         "get_status": "get-status",
+        "job_status": "get-status",
         "status": "get-status",
         "set_progress": "progress valid",
         "set_result": "result valid",
         "get_child_results": "child-results",
+        "child_result": "child-results",
         "child_results": "child-results",
     },
     "History and notices of dead jobs": {

@@ -27,7 +27,7 @@ from tests.lint.postgres import SCHEMA, Statement, parse, plpgsql_tree, queries,
 
 # citus.sql moves these off the coordinator.
 MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
-MOVED |= {"_batch", "_batch_tally", "_ended_batch"}
+MOVED |= {"_batch", "_batch_tally", "_ended_batch", "_status"}
 
 
 @dataclass

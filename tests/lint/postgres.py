@@ -19,6 +19,7 @@ KNOWN_SCHEMAS = {SCHEMA, "pg_catalog"}
 SEARCH_PATH = ("pg_catalog", "pg_temp")
 # These public functions build dynamic SQL, so they must not run with the owner's privileges.
 INVOKER = {
+    "grant_application(text)",
     "grant_producer(text)",
     "grant_worker(text)",
     "grant_scheduler(text)",

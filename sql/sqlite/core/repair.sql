@@ -1,7 +1,7 @@
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
 -- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
---   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child, __alkstore_batch, __alkstore_report and __alkstore_payload.
+--   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child, __alkstore_batch, __alkstore_status and __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
 -- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
@@ -11,13 +11,13 @@ DELETE FROM main.sqlite_sequence
 WHERE name = 'alkstore_enqueue' AND seq = 0
   AND (EXISTS (SELECT 1 FROM main.__alkstore_job_2) OR EXISTS (SELECT 1 FROM main.__alkstore_dead_job)
     OR EXISTS (SELECT 1 FROM main.__alkstore_attempt) OR EXISTS (SELECT 1 FROM main.__alkstore_ended_batch)
-    OR EXISTS (SELECT 1 FROM main.__alkstore_report));
+    OR EXISTS (SELECT 1 FROM main.__alkstore_status));
 INSERT INTO main.sqlite_sequence (name, seq)
 SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (
   SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
   UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child
-  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_report)
+  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_status)
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 
@@ -36,7 +36,7 @@ WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_dat
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- No sweep would delete the progress of a lost job.
-DELETE FROM main.__alkstore_report
+DELETE FROM main.__alkstore_status
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND state IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
@@ -62,7 +62,7 @@ INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
 SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
 FROM (
   SELECT id FROM main.__alkstore_child WHERE outcome IS NULL OR id IN (SELECT id FROM main.__alkstore_dead_job)
-  UNION SELECT id FROM main.__alkstore_batch UNION SELECT id FROM main.__alkstore_report WHERE state IS NULL) c
+  UNION SELECT id FROM main.__alkstore_batch UNION SELECT id FROM main.__alkstore_status WHERE state IS NULL) c
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 -- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.

@@ -123,11 +123,11 @@ ended(queue) AS (
   UNION ALL
   SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
 ),
-reported(queue) AS (
-  SELECT min(queue) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL
+kept(queue) AS (
+  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
   UNION ALL
-  SELECT (SELECT min(queue) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
-  FROM reported r WHERE r.queue IS NOT NULL
+  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
+  FROM kept r WHERE r.queue IS NOT NULL
 ),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -204,8 +204,8 @@ found(severity, finding, subject, since, detail, remedy) AS (
       UNION ALL
       SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
       UNION ALL
-      SELECT queue, (SELECT min(prune_at) FROM __alkstore_report INDEXED BY __alkstore_report_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
-      FROM reported r)
+      SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
+      FROM kept r)
     GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL

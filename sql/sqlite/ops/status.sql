@@ -23,9 +23,9 @@ SELECT
   coalesce(s.error, (
     SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
     WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS error,
-  (SELECT r.progress FROM __alkstore_report r WHERE r.id = s.job_id) AS progress,
-  (SELECT r.result FROM __alkstore_report r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
-  (SELECT r.result_error FROM __alkstore_report r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
+  (SELECT r.progress FROM __alkstore_status r WHERE r.id = s.job_id) AS progress,
+  (SELECT r.result FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
+  (SELECT r.result_error FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
   (SELECT b.state FROM alkstore_batches b WHERE b.job_id = s.job_id) AS batch_state,
   (SELECT b.total FROM alkstore_batches b WHERE b.job_id = s.job_id) AS total,
   (SELECT b.remaining FROM alkstore_batches b WHERE b.job_id = s.job_id) AS remaining,
@@ -41,12 +41,12 @@ FROM (
   SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
   UNION ALL
   SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, CAST(NULL AS TEXT)
-  FROM __alkstore_report WHERE state IS NOT NULL
+  FROM __alkstore_status WHERE state IS NOT NULL
   UNION ALL
   SELECT
     job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error
   FROM __alkstore_attempt f INDEXED BY __alkstore_attempt_job
-  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_report r WHERE r.id = f.job_id)) s;
+  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status r WHERE r.id = f.job_id)) s;
 
 -- alkstore_child_results: Lists the kept results of the acked direct children of a parent that is in `alkstore_batches`.
 -- Filter it by `parent_id`. A child with neither a result nor a result error is not listed.
@@ -63,5 +63,5 @@ CREATE VIEW IF NOT EXISTS alkstore_child_results AS
 SELECT
   (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
   r.result, r.result_error
-FROM __alkstore_report r INDEXED BY __alkstore_report_parent
+FROM __alkstore_status r INDEXED BY __alkstore_status_parent
 WHERE r.parent_id IS NOT NULL AND parent_queue IS NOT NULL;

@@ -116,9 +116,9 @@ END;
 
 -- A job has been acked, cancelled or discarded. Cancel and __alkstore_bury have already recorded their outcome.
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_related AFTER DELETE ON __alkstore_key
-WHEN EXISTS (SELECT 1 FROM __alkstore_batch) OR EXISTS (SELECT 1 FROM __alkstore_report WHERE id = OLD.id)
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch) OR EXISTS (SELECT 1 FROM __alkstore_status WHERE id = OLD.id)
 BEGIN
-  INSERT INTO __alkstore_end_report(id, state) VALUES (OLD.id, 'succeeded');
+  INSERT INTO __alkstore_end_status(id, state) VALUES (OLD.id, 'succeeded');
   INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
   INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');
 END;

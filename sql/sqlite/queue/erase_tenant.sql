@@ -46,7 +46,7 @@ BEGIN
     SELECT (SELECT id FROM __alkstore_job_2 WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100)) AS id
     UNION ALL SELECT (SELECT id FROM __alkstore_dead_job WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (SELECT id FROM __alkstore_ended_batch WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
-    UNION ALL SELECT (SELECT id FROM __alkstore_report WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_status WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (SELECT id FROM __alkstore_child WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (
       SELECT job_id FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
@@ -70,7 +70,7 @@ BEGIN
     SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
-    UNION ALL SELECT id, queue, NULL FROM __alkstore_report NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, NULL FROM __alkstore_status NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, NULL, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = o.id)
     FROM __alkstore_notice o WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT job_id, queue, payload
@@ -91,14 +91,14 @@ BEGIN
   INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
 END;
 
--- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so a kept report and
--- the earlier attempts go first. The key is deleted before the job, as in cancel.sql, and after the report, which its trigger would keep.
+-- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so a status record and
+-- the earlier attempts go first. The key is deleted before the job, as in cancel.sql, and after the status record, which its trigger would keep.
 CREATE VIEW IF NOT EXISTS __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
-  INSERT INTO __alkstore_delete_record(report_id, n) SELECT id, NEW.n FROM __alkstore_report WHERE id = NEW.id AND state IS NOT NULL;
+  INSERT INTO __alkstore_delete_record(status_id, n) SELECT id, NEW.n FROM __alkstore_status WHERE id = NEW.id AND state IS NOT NULL;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
   INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
@@ -107,7 +107,7 @@ BEGIN
   INSERT INTO __alkstore_count_deleted(records, n)
   VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
-  DELETE FROM __alkstore_report WHERE id = NEW.id;
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
   INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;

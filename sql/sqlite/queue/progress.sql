@@ -13,8 +13,8 @@
 -- Example:
 --   INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('emails', 1, 1, '{"sent": 40}') RETURNING job_id;
 
--- Changes: both calls in this file change __alkstore_report and __alkstore_key. As for a batch (children.sql), the job gets a row
--- in __alkstore_key, whose trigger ends the report.
+-- Changes: both calls in this file change __alkstore_status and __alkstore_key. As for a batch (children.sql), the job gets a row
+-- in __alkstore_key, whose trigger ends the status record.
 
 -- One row for each job that has set progress or a result, or that was cancelled without a valid claim while its queue recorded
 -- history. The columns from `state` to `prune_at` are filled in when the job ends and the row is kept.
@@ -22,14 +22,14 @@
 --   result_attempt  The attempt that staged `result` and `result_error`.
 --   state           NULL while the job is live or dead, and then succeeded or cancelled.
 --   parent_id       The parent of an acked child that has a result or a result_error.
-CREATE TABLE IF NOT EXISTS __alkstore_report (
+CREATE TABLE IF NOT EXISTS __alkstore_status (
   id             INTEGER PRIMARY KEY,
   queue          TEXT NOT NULL,
+  created_at     INTEGER NOT NULL,
   result_attempt INTEGER,
   state          TEXT,
   parent_id      INTEGER,
   attempts       INTEGER,
-  created_at     INTEGER,
   run_at         INTEGER,
   started_at     INTEGER,
   ended_at       INTEGER,
@@ -39,8 +39,8 @@ CREATE TABLE IF NOT EXISTS __alkstore_report (
   result         TEXT
 );
 
-CREATE INDEX IF NOT EXISTS __alkstore_report_prune ON __alkstore_report (queue, prune_at) WHERE prune_at IS NOT NULL;
-CREATE INDEX IF NOT EXISTS __alkstore_report_parent ON __alkstore_report (parent_id) WHERE parent_id IS NOT NULL;
+CREATE INDEX IF NOT EXISTS __alkstore_status_prune ON __alkstore_status (queue, prune_at) WHERE prune_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS __alkstore_status_parent ON __alkstore_status (parent_id) WHERE parent_id IS NOT NULL;
 
 CREATE VIEW IF NOT EXISTS alkstore_set_progress(queue, job_id, attempt, progress) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
@@ -52,7 +52,7 @@ BEGIN
   INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_save_report(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
+  INSERT INTO __alkstore_save_status(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
 END;
 
 -- alkstore_set_result: Stages the result of a claimed job. `alkstore_status` shows it once the same attempt has been acked,
@@ -85,20 +85,21 @@ BEGIN
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_save_report(id, queue, value, result_attempt, error)
+  INSERT INTO __alkstore_save_status(id, queue, value, result_attempt, error)
   VALUES (
     NEW.job_id, NEW.queue, NEW.result, NEW.attempt,
     substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
 END;
 
 -- Stores `value` as the result of `result_attempt`, or as the progress if that is NULL. A REAL is printed as in core/payload.sql.
-CREATE VIEW IF NOT EXISTS __alkstore_save_report(id, queue, value, result_attempt, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_save_status(id, queue, value, result_attempt, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_save_report_call INSTEAD OF INSERT ON __alkstore_save_report
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_status_call INSTEAD OF INSERT ON __alkstore_save_status
 BEGIN
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
-  INSERT INTO __alkstore_report(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
-  UPDATE __alkstore_report SET
+  INSERT INTO __alkstore_status(id, queue, created_at)
+  VALUES (NEW.id, NEW.queue, (SELECT created_at FROM __alkstore_job_2 WHERE id = NEW.id)) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_status SET
     result_attempt = coalesce(NEW.result_attempt, result_attempt),
     result_error = iif(NEW.result_attempt IS NULL, result_error, NEW.error),
     (progress, result) = (
@@ -111,25 +112,25 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- Ends the report of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. With `is_needed`,
--- a job that has no report gets one. The ack of every child pays for the size of this trigger, so the work is in the next one.
-CREATE VIEW IF NOT EXISTS __alkstore_end_report(id, state, is_needed) AS SELECT NULL, NULL, NULL WHERE 0;
+-- Ends the status record of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. With `is_needed`,
+-- a job that has no status record gets one. The ack of every child pays for the size of this trigger, so the work is in the next one.
+CREATE VIEW IF NOT EXISTS __alkstore_end_status(id, state, is_needed) AS SELECT NULL, NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_end_report_call INSTEAD OF INSERT ON __alkstore_end_report
-WHEN (SELECT state IS NULL FROM __alkstore_report WHERE id = NEW.id) OR NEW.is_needed
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_status_call INSTEAD OF INSERT ON __alkstore_end_status
+WHEN (SELECT state IS NULL FROM __alkstore_status WHERE id = NEW.id) OR NEW.is_needed
 BEGIN
-  INSERT INTO __alkstore_keep_report(id, state) VALUES (NEW.id, NEW.state);
+  INSERT INTO __alkstore_keep_status(id, state) VALUES (NEW.id, NEW.state);
 END;
 
--- Keeps the report if the job is live and its queue records history, and deletes it otherwise. Only the ack of the attempt that
+-- Keeps the status record if the job is live and its queue records history, and deletes it otherwise. Only the ack of the attempt that
 -- staged a result keeps that result.
-CREATE VIEW IF NOT EXISTS __alkstore_keep_report(id, state) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_keep_report_call INSTEAD OF INSERT ON __alkstore_keep_report
+CREATE TRIGGER IF NOT EXISTS __alkstore_keep_status_call INSTEAD OF INSERT ON __alkstore_keep_status
 BEGIN
-  UPDATE __alkstore_report SET result_attempt = NULL, result = NULL, result_error = NULL
+  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL
   WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
-  INSERT INTO __alkstore_report(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
+  INSERT INTO __alkstore_status(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
   SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
   FROM (
     SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
@@ -138,16 +139,16 @@ BEGIN
     FROM __alkstore_job_2 j WHERE j.id = NEW.id)
   WHERE history_s IS NOT NULL
   ON CONFLICT (id) DO UPDATE SET
-    state = excluded.state, attempts = excluded.attempts, created_at = excluded.created_at, run_at = excluded.run_at,
+    state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
     started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
     parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
-  DELETE FROM __alkstore_report WHERE id = NEW.id AND state IS NULL;
+  DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
 END;
 
 -- Deletes one row. promote.sql explains why a sweep does not use DELETE ... WHERE id IN (...).
-CREATE VIEW IF NOT EXISTS __alkstore_forget_report(id) AS SELECT NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_forget_status(id) AS SELECT NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_report_call INSTEAD OF INSERT ON __alkstore_forget_report
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
 BEGIN
-  DELETE FROM __alkstore_report WHERE id = NEW.id;
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
 END;

@@ -11,7 +11,7 @@
 --   INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('emails', 86400)
 --   RETURNING (SELECT done FROM alkstore_deleted);
 
--- Changes: __alkstore_attempt, __alkstore_ended_batch, __alkstore_report, __alkstore_deletion_scan and __alkstore_deleted.
+-- Changes: __alkstore_attempt, __alkstore_ended_batch, __alkstore_status, __alkstore_deletion_scan and __alkstore_deleted.
 --
 -- No index lists all records by age, because every recorded attempt would pay for it. A step therefore reads a window of the indexes
 -- on (queue, prune_at), and the scan moves on when nothing in the window is old enough.
@@ -84,15 +84,15 @@ BEGIN
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, 0);
 END;
 
--- Deletes and counts one attempt, finished batch or kept report, unless the step has stopped.
-CREATE VIEW IF NOT EXISTS __alkstore_delete_record(attempt_row, batch_id, report_id, n) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+-- Deletes and counts one attempt, finished batch or status record, unless the step has stopped.
+CREATE VIEW IF NOT EXISTS __alkstore_delete_record(attempt_row, batch_id, status_id, n) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_delete_record_call INSTEAD OF INSERT ON __alkstore_delete_record
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
-  DELETE FROM __alkstore_report WHERE id = NEW.report_id;
+  DELETE FROM __alkstore_status WHERE id = NEW.status_id;
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
 END;
 
@@ -135,7 +135,7 @@ BEGIN
     SELECT queue, prune_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
     UNION ALL
-    SELECT queue, prune_at FROM __alkstore_report INDEXED BY __alkstore_report_prune
+    SELECT queue, prune_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound AND prune_at IS NOT NULL
     ORDER BY 1, 2 LIMIT 1 OFFSET 20 * max(NEW.n, 100) - 1);
 END;
@@ -145,16 +145,16 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
 BEGIN
-  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, report_id, n)
-  SELECT attempt_row, batch_id, report_id, NEW.n
+  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, status_id, n)
+  SELECT attempt_row, batch_id, status_id, NEW.n
   FROM (
-    SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS report_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS status_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
     UNION ALL
     SELECT NULL, id, NULL, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
     UNION ALL
-    SELECT NULL, NULL, id, ended_at FROM __alkstore_report INDEXED BY __alkstore_report_prune
+    SELECT NULL, NULL, id, ended_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
       AND prune_at IS NOT NULL)
   WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s

@@ -451,6 +451,31 @@ def test_moved_batches_keep_their_counts_and_states(
         assert execute(new, counts) == [("done", 2, 1, 1), ("waiting", 2, 2, 0)]
 
 
+def test_progress_and_results_are_moved(
+    capsys: pytest.CaptureFixture[str], sqlite_path: Path, pg_url: str
+) -> None:
+    with alkstore.open(sqlite_path) as old:
+        queue = old.queue("q")
+        queue.set_history(3600)
+        ids = queue.enqueue_batch(range(5))
+        queue.add_children(1, "q", [2])
+        acked, released, dead = jobs = queue.claim_batch("w", 3)
+        for job in jobs:
+            job.set_progress({"at": job.id})
+            job.set_result("é")
+        assert all([acked.ack(), released.release(), dead.fail("no"), queue.cancel(5)])
+        before = [*map(queue.get_status, ids)]
+    assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+    with alkstore.open(pg_url) as new:
+        queue = new.queue("q")
+        assert [*map(queue.get_status, ids)] == before
+        assert queue.revive([4])
+        parent, *others = queue.claim_batch("w", 3)
+        assert [child.result for child in parent.child_results()] == ["é"]
+        ended = [queue.get_status(job.id) for job in others if job.ack()]
+        assert [(s.progress, s.result) for s in ended] == [({"at": 3}, None), ({"at": 4}, None)]
+
+
 def test_a_moved_batch_runs_to_its_end(
     capsys: pytest.CaptureFixture[str], sqlite_path: Path, pg_url: str
 ) -> None:

@@ -83,6 +83,17 @@ def test_a_step_neither_waits_nor_is_done_while_rows_are_locked(store, target):
 
 
 @on_postgres
+def test_a_step_skips_a_locked_status_record(store, target):
+    queue = store.queue(ACME)
+    store.queue("q").set_history(60)
+    queue.cancel(queue.enqueue(0))
+    with psycopg.connect(target) as other:
+        other.execute("SELECT 1 FROM alkstore._status FOR UPDATE")
+        assert step(store, "acme") == (0, False)
+    assert step(store, "acme") == (1, True)
+
+
+@on_postgres
 @pytest.mark.parametrize("commits", [True, False])
 def test_an_open_transaction_leaves_nothing(store, target, commits):
     store.queue("q").set_history(60)
@@ -91,6 +102,7 @@ def test_an_open_transaction_leaves_nothing(store, target, commits):
     with psycopg.connect(target) as other:
         for call in (
             *(f"{name}('{ACME}', {{job}}, 1)" for name in ("ack", "fail", "retry", "heartbeat")),
+            *(f"set_{name}('{ACME}', {{job}}, 1, '7')" for name in ("progress", "result")),
             f"cancel('{ACME}', {{job}})",
             f"revive('{ACME}', {{dead}})",
             f"claim('{ACME}', 'w')",

@@ -10,7 +10,7 @@ CALLS = (
     "erase_tenant{}('nobody', 10)",
     "purge_history{}('q', 60, 10)",
 )
-# Every ID has a row in four tables. The first 200 are acme's, and the others have 10,000 tenants.
+# Every ID has a row in five tables. The first 200 are acme's, and the others have 10,000 tenants.
 NUMBERS = """
     WITH RECURSIVE numbers(i) AS (
       SELECT {first} UNION ALL SELECT i + 1 FROM numbers WHERE i < {last})
@@ -25,6 +25,8 @@ FILL = f"""
     {NUMBERS}, 1, 'retried', 'w', {{now}}, {{now}}, {{now}}, {{now}} FROM numbers;
     INSERT INTO {{prefix}}child({{id}}, queue, parent_id, outcome{{watched}})
     {NUMBERS}, 0, 'dead'{{false}} FROM numbers;
+    INSERT INTO {{prefix}}status({{id}}, queue, state, created_at, ended_at, prune_at)
+    {NUMBERS}, 'cancelled', {{now}}, {{now}}, {{now}} FROM numbers;
     INSERT INTO {{prefix}}ended_batch(
       {{id}}, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
     {NUMBERS}, 'done', 1, 0, 0, 0, {{now}}, {{now}}, {{now}} FROM numbers"""
@@ -67,7 +69,7 @@ def test_the_steps_on_postgres(databases):
         return [*pages.values()]
 
     with fresh_session(databases) as session:
-        for table in ("_attempt", "_ended_batch"):
+        for table in ("_attempt", "_ended_batch", "_status"):
             session.run(f"ALTER TABLE alkstore.{table} SET (autovacuum_enabled = off)")
         session.run("ANALYZE alkstore._job, alkstore._attempt, alkstore._child")
         costs()

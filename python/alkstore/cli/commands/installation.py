@@ -47,7 +47,8 @@ _JOB_STATE_COLUMNS = {
     "ready": f"CASE WHEN ready <> 2 THEN ready <> 0 WHEN {_IS_PARENT} THEN due_at = 0 END",
     "slot": "NULL",
     "gated": f"nullif({_IS_PARENT}, 0)",
-    "tracked": f"nullif({_IS_PARENT} OR id IN (SELECT id FROM __alkstore_child), 0)",
+    "tracked": f"""nullif({_IS_PARENT} OR id IN (SELECT id FROM __alkstore_child)
+        OR id IN (SELECT id FROM __alkstore_status), 0)""",
 }
 # An unfinished cancel_batch keeps its marks, and starts again at the root.
 _BATCHES = """(
@@ -56,6 +57,11 @@ _BATCHES = """(
       (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = b.id) AS parent_id,
       NULL AS resume_in, NULL AS resume_after, NULL AS resume_phase, NULL AS resume_blocked
     FROM __alkstore_batch b)"""
+_STATUS_COLUMNS = {
+    "job_id": "id",
+    "attempt": "coalesce(attempts, result_attempt)",
+    "error": "NULL",
+}
 _IS_INHERITED = "queue IN (SELECT queue FROM __alkstore_inherited_limit)"
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
 _ACTIVITY = """(
@@ -76,6 +82,7 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     ),
     "_batch": (_BATCHES, {}),  # `added` is the whole total, so _batch_tally stays empty
     "_ended_batch": ("__alkstore_ended_batch", {"job_id": "id"}),
+    "_status": ("__alkstore_status", _STATUS_COLUMNS),
     "_paused_queue": ("__alkstore_paused_queue", {}),
     # No job is in flight, so none holds a slot. next_tick is copied, so a rate keeps its pace.
     "_queue_limit": ("__alkstore_queue_limit", {"held": "'[]'", "inherited": _IS_INHERITED}),
