@@ -19,7 +19,7 @@ from time import monotonic, sleep
 from typing import Any
 
 from ..calls.arguments import Duration, any_seconds, integer, seconds, sized_name
-from ..calls.rows import Status
+from ..calls.status import Status
 from ..engines.interface import BaseStore
 from ..errors import Busy, Unavailable, is_missing_privilege
 
