@@ -11,7 +11,13 @@ from contextlib import AbstractContextManager
 from textwrap import fill
 from typing import Any, TypeAlias
 
-from ..calls.arguments import name_text, outbox_queue_name, queue_argument, tenant_queue_name
+from ..calls.arguments import (
+    integer,
+    name_text,
+    outbox_queue_name,
+    queue_argument,
+    tenant_queue_name,
+)
 from ..errors import InvalidName
 from ..ops.connections import connect_views, open_existing_store
 from ..ops.durations import DURATION_HELP, duration
@@ -134,6 +140,26 @@ def add_queue(command: argparse.ArgumentParser, *, required: bool = True) -> Non
     kind = command.add_mutually_exclusive_group()
     kind.add_argument("--outbox", action="store_true", help="treat QUEUE as the name of an outbox")
     kind.add_argument("--tenant", metavar="NAME", help=TENANT_HELP)
+
+
+def add_job(command: argparse.ArgumentParser) -> None:
+    """Add the arguments [QUEUE] ID. `selected_job` returns their values."""
+    add_queue(command, required=False)
+    add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
+    command.set_defaults(usage_error=command.error)
+
+
+def selected_job(options: argparse.Namespace) -> tuple[str | None, int]:
+    if options.job_id is None:  # argparse assigns a single argument to QUEUE
+        if (
+            options.outbox
+            or options.tenant is not None
+            or not re.fullmatch("-?[0-9]{1,99}", options.queue or "")
+        ):
+            options.usage_error("the following arguments are required: ID")
+        options.queue, options.job_id = None, int(options.queue)
+    queue = None if options.queue is None else queue_name(options)
+    return queue, integer("job_id", options.job_id)
 
 
 def parse_limit(text: str) -> int:

@@ -24,6 +24,31 @@ class NotFoundError(AlkstoreError):
     """The job or schedule that the command names does not exist. Exit status 3."""
 
 
+class JobDeadError(AlkstoreError):
+    """The job that `wait` waited for is in the dead-letter queue."""
+
+
+class JobCancelledError(AlkstoreError):
+    """The job that `wait` waited for was cancelled."""
+
+
+class WaitTimeoutError(AlkstoreError):
+    """`wait` reached its timeout. The exit status is that of timeout(1)."""
+
+
+_EXIT_STATUSES = {
+    UsageError: 2,
+    NotFoundError: 3,
+    JobDeadError: 4,
+    JobCancelledError: 5,
+    WaitTimeoutError: 124,
+}
+
+
+def exit_status(error: Exception) -> int:
+    return next((status for kind, status in _EXIT_STATUSES.items() if isinstance(error, kind)), 1)
+
+
 def expected_errors() -> tuple[type[Exception], ...]:
     """Return the exception types that are reported in one line instead of a traceback.
 

@@ -16,7 +16,7 @@ from .. import __version__
 from ..errors import AlkstoreError
 from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
 from .commands import MODULES
-from .errors import NotFoundError, UsageError, expected_errors, format_error
+from .errors import UsageError, exit_status, expected_errors, format_error
 from .output import escape_unencodable
 from .payloads import QUOTING_HINT
 
@@ -28,6 +28,9 @@ exit status:
   1    The command failed, or doctor found a critical problem.
   2    The command line is invalid.
   3    The job or schedule does not exist.
+  4    wait: the job is dead.
+  5    wait: the job was cancelled.
+  124  wait: the timeout expired.
   130  Interrupted by Ctrl-C. The commands work, worker, run-schedules,
        metrics --listen and web shut down gracefully instead and exit with 0."""
 
@@ -36,7 +39,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command and return the exit status.
 
     The status is 0 for success, 1 for a failure, 2 for a usage error, 3 if the job or schedule
-    does not exist, and 130 after Ctrl-C.
+    does not exist, and 130 after Ctrl-C. `wait` also returns 4, 5 and 124.
     """
     _replace_closed_streams()
     escape_unencodable()
@@ -61,7 +64,7 @@ def main(arguments: Sequence[str] | None = None) -> int:
         if not isinstance(error, (OSError, *expected_errors())):
             raise
         print(format_error(error, options), file=sys.stderr)
-        return 2 if isinstance(error, UsageError) else 3 if isinstance(error, NotFoundError) else 1
+        return exit_status(error)
     return 0
 
 

@@ -32,6 +32,9 @@ _LOWER_TIMEOUT = """
     SELECT set_config('statement_timeout', %(ms)s::text, true)
     WHERE extract(epoch FROM current_setting('statement_timeout')::interval) * 1000
       NOT BETWEEN 1 AND %(ms)s"""
+_FIND_CALLABLE = """
+    SELECT 1 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
+    WHERE n.nspname = %s AND p.proname = %s AND has_function_privilege(p.oid, 'EXECUTE')"""
 _COUNT_READABLE = """
     SELECT count(*) FROM pg_catalog.pg_class c
     JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
@@ -116,6 +119,9 @@ class _SqliteViews(Views):
     def can_read(self, *names: str) -> bool:
         return True
 
+    def can_call(self, function: str) -> bool:
+        return True
+
     def literal(self, text: str) -> str:
         try:
             return f"CAST(x'{text.encode('utf-8', 'surrogateescape').hex()}' AS text)"
@@ -196,6 +202,9 @@ class _PostgresViews(Views):
     def can_read(self, *names: str) -> bool:
         [(readable,)] = self.rows(_COUNT_READABLE, (self._schema, list(names)))
         return bool(readable == len(names))
+
+    def can_call(self, function: str) -> bool:
+        return bool(list(self.rows(_FIND_CALLABLE, (self._schema, function))))
 
     def literal(self, text: str) -> str:
         if not is_storable(text):

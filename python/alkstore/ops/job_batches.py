@@ -6,7 +6,7 @@ from collections.abc import Sequence
 
 from .views import Row, Views, is_in_queue
 
-_COUNTS = ("total", "remaining", "succeeded", "dead", "cancelled")
+BATCH_COUNTS = ("total", "remaining", "succeeded", "dead", "cancelled")
 _OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancelled'"}
 
 
@@ -54,7 +54,7 @@ def find_batch(views: Views, queue: str | None, job_id: int) -> Row | None:
     """Return the batch of which a job is the parent. With history, it outlives the job."""
     if views.is_router or not views.can_read("batches"):
         return None
-    columns = ("job_id", "queue", "state", *_COUNTS, "created_at", "ended_at")
+    columns = ("job_id", "queue", "state", *BATCH_COUNTS, "created_at", "ended_at")
     _, rows = views._select(columns, f"alkstore.batches WHERE job_id = {job_id:d}")
     return rows[0] if rows and is_in_queue(rows[0]["queue"], queue) else None
 
@@ -71,7 +71,7 @@ def describe_batch(views: Views, job_id: int, batch: Row | None) -> Row:
     return {
         "parent_id": parents[0]["job_id"] if parents else None,
         "batch_state": batch and batch["state"],
-        "children": batch and {name: batch[name] for name in _COUNTS},
+        "children": batch and {name: batch[name] for name in BATCH_COUNTS},
     }
 
 

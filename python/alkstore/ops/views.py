@@ -127,6 +127,10 @@ class Views(ABC):
         """Return whether the role may read these views. A failed query would end the snapshot."""
 
     @abstractmethod
+    def can_call(self, function: str) -> bool:
+        """Like `can_read`, for a function."""
+
+    @abstractmethod
     def literal(self, text: str) -> str:
         """Return the text as an SQL constant, or NULL if the database cannot contain it."""
 
@@ -394,7 +398,10 @@ class Views(ABC):
         self, columns: Sequence[str], source: str, values: Sequence[Any] = ()
     ) -> tuple[int, list[Row]]:
         """Select the columns from `source`. Returns the database's current time and the rows."""
-        special = {name: f"CAST({name} AS text)" for name in ("payload", "job_payload")}
+        special = {
+            name: f"CAST({name} AS text)"
+            for name in ("payload", "job_payload", "progress", "result")
+        }
         special["minute"] = self.to_unix_sql.format("minute")
         selected = ", ".join(
             self.to_unix_sql.format(name) if name.endswith("_at") else special.get(name, name)

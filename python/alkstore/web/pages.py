@@ -27,6 +27,7 @@ from ..ops.connections import connect_views
 from ..ops.job_batches import describe_batch, find_batch, list_children
 from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
+from ..ops.job_status import find_status
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
 from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
@@ -256,17 +257,25 @@ def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
         condition = "completed" if last["outcome"] == "done" else removed
         job = {**last, "state": "finished", "condition": condition}
     batch = find_batch(views, queue, job_id)
-    if batch and batch["ended_at"] is not None:
-        # A parent that was cancelled while it waited has no attempt.
-        job = job or {**batch, "state": "finished", "payload": None, "error": None, "outcome": None}
-        job["condition"] = "completed" if batch["state"] == "done" else "cancelled"
+    status = find_status(views, job["queue"] if job else queue, job_id) or {}
+    result = status.pop("result", None)
+    record = batch or status
+    ended = record if record.get("state") in ("done", "succeeded", "cancelled") else None
+    if ended:
+        # A job that was cancelled while it waited has no attempt.
+        job = job or {**ended, "state": "finished", "payload": None, "error": None, "outcome": None}
+        job["condition"] = "cancelled" if ended["state"] == "cancelled" else "completed"
     if job is None:
         return None
     payload = job["payload"]
     return {
         "now": views.now(),
         **describe_batch(views, job_id, batch),
-        "batch": batch,
+        "ended": ended,
+        "progress": status.get("progress"),
+        "result": result and result[:_MAX_PAYLOAD_CHARS],
+        "is_result_truncated": len(result or "") > _MAX_PAYLOAD_CHARS,
+        "result_error": status.get("result_error"),
         "listed": list_children(views, batch, _MAX_CHILDREN),
         "job": {
             **job,

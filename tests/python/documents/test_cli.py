@@ -85,5 +85,5 @@ def test_the_grant_of_each_command_is_documented() -> None:
 
 def test_every_exit_status_is_documented() -> None:
     statuses = re.findall(r"^\| (\d+) \|", section("Exit status"), re.MULTILINE)
-    assert statuses == ["0", "1", "2", "3", "130"]
+    assert statuses == ["0", "1", "2", "3", "4", "5", "124", "130"]
     assert statuses == re.findall(r"^  (\d+) ", cli.parser().format_help(), re.MULTILINE)

@@ -14,7 +14,7 @@ from alkstore.engines.installers import installer
 from tests.python.documents.test_readme import ROOT, blocks
 
 PAGES = ("guides/installation.md", "operations/postgres.md", "operations/backups.md")
-ROLES = ("alkstore_owner", "shop", "mailer", "cron", "monitor", "dba")
+ROLES = ("alkstore_owner", "website", "shop", "mailer", "cron", "monitor", "dba")
 INSTALL = "-- Run the installer here.\n"
 
 _numbers = itertools.count(1)

@@ -235,3 +235,23 @@ def test_frames_of_the_application_are_marked(path, kind):
 def test_the_header_shows_the_links_of_the_application(target, store):
     page = get(client(web.app(target, links={"<Admin>": "/admin/?a&b"})), "")
     assert ("<Admin>" in page.text, "/admin/?a&b" in page.links) == (True, True)
+
+
+def test_progress_and_result_are_escaped_and_hidden_with_payloads(app, store, target):
+    queue = recorded(store)
+    path = f"/job?id={queue.enqueue(1)}"
+    job = queue.claim_one("w")
+    job.set_progress("<i>half</i>")
+    job.set_result("<i>whole</i>" + "x" * pages._MAX_PAYLOAD_CHARS)
+    html = app.get(path).text
+    assert ("&lt;i&gt;half" in html, "&gt;whole" in html) == (True, False)
+    job.ack()
+    html = app.get(path).text
+    assert ("&lt;i&gt;whole" in html, "The result is truncated" in html) == (True, True)
+    assert "&lt;i&gt;" not in client(web.app(target, payloads=False)).get(path).text
+
+
+def test_a_job_that_was_cancelled_before_its_first_attempt_has_a_page(app, store):
+    queue = recorded(store)
+    queue.cancel(job_id := queue.enqueue(1))
+    assert "<p>Cancelled</p>" in app.get(f"/job?queue=q&id={job_id}").text

@@ -13,6 +13,7 @@ MODULES = {
     "web": ("web",),
     "list_jobs": ("jobs", "dead"),
     "get_job": ("get",),
+    "wait": ("wait",),
     "change_jobs": ("enqueue", "cancel", "revive", "discard", "reschedule"),
     "queues": ("sweep", "pause", "resume", "limit", "history", "dead-notice"),
     "erase": ("purge-history", "erase-tenant"),

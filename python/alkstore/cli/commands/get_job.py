@@ -3,11 +3,9 @@
 from __future__ import annotations
 
 import argparse
-import re
 import shlex
 from collections.abc import Iterable, Iterator
 
-from ...calls.arguments import integer
 from ...ops.formatting import (
     format_duration,
     format_utc,
@@ -17,17 +15,17 @@ from ...ops.formatting import (
     with_iso_times,
 )
 from ...ops.job_batches import describe_batch, find_batch
+from ...ops.job_status import REPORTED, find_status
 from ...ops.views import JOB_COLUMNS, Row, Views, base_queue, is_in_queue, task_name
 from ..arguments import (
     Subparsers,
     add_command,
+    add_job,
     add_json,
-    add_positional,
-    add_queue,
     add_url,
     describe_queue,
     open_views,
-    queue_name,
+    selected_job,
 )
 from ..errors import NotFoundError
 from ..output import without_now
@@ -40,43 +38,33 @@ def register(commands: Subparsers) -> None:
         commands,
         "get",
         _get,
-        "show one job with its full payload, errors and history",
+        "show one job with its payload, errors, progress, result and history",
         ["alkstore get 7", "alkstore get emails 7 --json | jq -r .payload"],
         grant="viewer",
         details="QUEUE is optional. Finished jobs and earlier attempts are shown if the queue "
         "records them; see `alkstore history`.",
     )
-    add_queue(command, required=False)
-    add_positional(command, "job_id", False, metavar="ID", type=int, help="the ID of the job")
+    add_job(command)
     add_json(command, "one object")
     add_url(command)
-    command.set_defaults(usage_error=command.error)
 
 
 def _get(options: argparse.Namespace) -> Iterable[str]:
-    if options.job_id is None:  # argparse assigns a single argument to QUEUE
-        if (
-            options.outbox
-            or options.tenant is not None
-            or not re.fullmatch("-?[0-9]{1,99}", options.queue or "")
-        ):
-            options.usage_error("the following arguments are required: ID")
-        options.queue, options.job_id = None, int(options.queue)
-    queue = None if options.queue is None else queue_name(options)
+    queue, job_id = selected_job(options)
     with open_views(options) as views, views.snapshot():
-        job = views.job(queue, integer("job_id", options.job_id))
+        job = views.job(queue, job_id)
         queue = job["queue"] if job else queue
-        attempts = [
-            row for row in views.attempts(options.job_id) if is_in_queue(row["queue"], queue)
-        ]
-        batch = find_batch(views, queue, options.job_id)
-        if not (job or attempts or batch):
+        attempts = [row for row in views.attempts(job_id) if is_in_queue(row["queue"], queue)]
+        batch = find_batch(views, queue, job_id)
+        status = find_status(views, attempts[-1]["queue"] if attempts else queue, job_id)
+        if not (job or attempts or batch or status):
             scope = "any queue" if queue is None else describe_queue(options)
             hint = _history_hint(views, options, queue)
-            raise NotFoundError(f"no job {options.job_id} in {scope}{hint}")
+            raise NotFoundError(f"no job {job_id} in {scope}{hint}")
         is_live = job is not None and job["state"] != "dead"
-        job = job or _finished_job(attempts, batch, views.now())
-        job |= describe_batch(views, options.job_id, batch)
+        job = job or _finished_job(attempts, batch, status, views.now())
+        job |= describe_batch(views, job_id, batch)
+        job |= {name: status and status[name] for name in REPORTED}
     history = [
         {name: row[name] for name in _ATTEMPT_KEYS}
         | {"revived": row["died"] and (is_live or row is not attempts[-1])}
@@ -100,13 +88,15 @@ def _history_hint(views: Views, options: argparse.Namespace, queue: str | None) 
     return f"; history is off: to record finished jobs, run `alkstore history {name} --keep 7d`"
 
 
-def _finished_job(attempts: list[Row], batch: Row | None, now: int) -> Row:
+def _finished_job(attempts: list[Row], batch: Row | None, status: Row | None, now: int) -> Row:
     """Describe a job that exists only in the history, with the keys of any other job."""
-    # A parent that was cancelled while it waited has no attempt.
+    # A job that was cancelled while it waited has no attempt.
     last: Row = attempts[-1] if attempts else {"attempt": 0, "outcome": None, "payload": None}
     # Only an ack or a cancel stores the payload. Otherwise the job was deleted after this attempt.
     state = "done" if last["outcome"] == "done" else "cancelled" if last["payload"] else "deleted"
-    known = last | (batch or {"state": state})
+    if status is not None:
+        state = "done" if status["state"] == "succeeded" else status["state"]
+    known = (status or {}) | last | (batch or {"state": state})
     return {name: known.get(name) for name in JOB_COLUMNS} | {
         "now": now,
         "condition": known["state"],
@@ -118,7 +108,7 @@ def _finished_job(attempts: list[Row], batch: Row | None, now: int) -> Row:
 def _detail_lines(job: Row, history: list[Row]) -> Iterator[str]:
     """Yield the lines that describe a job, labeled with the view's column names."""
     fields = without_now(job)
-    texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload")}
+    texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload", *REPORTED)}
     condition = fields.pop("condition")
     if condition != fields["state"]:
         fields["state"] += f", {condition}"

@@ -31,7 +31,9 @@ def register(commands: Subparsers) -> None:
         help="enable actions: retry, discard or cancel jobs; sweep, pause or resume queues; "
         "run, pause and resume schedules",
     )
-    command.add_argument("--no-payloads", action="store_true", help="hide job payloads")
+    command.add_argument(
+        "--no-payloads", action="store_true", help="hide job payloads, progress and results"
+    )
     command.add_argument(
         "--port",
         type=_parse_port,

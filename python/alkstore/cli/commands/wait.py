@@ -1,0 +1,110 @@
+"""The `wait` command, which waits for a job to end."""
+
+from __future__ import annotations
+
+import argparse
+import json
+from collections.abc import Iterator
+from datetime import datetime
+from typing import Any
+
+from ...calls.arguments import RawJson, unix_seconds
+from ...calls.status import Status
+from ...ops.durations import duration
+from ...ops.formatting import decode_escapes, json_line, printable
+from ...ops.job_batches import BATCH_COUNTS
+from ...ops.views import Row, is_in_queue
+from ...runner.waiting import wait
+from ...store import Store
+from ..arguments import (
+    Subparsers,
+    add_command,
+    add_job,
+    add_json,
+    add_url,
+    describe_queue,
+    open_store,
+    selected_job,
+)
+from ..errors import JobCancelledError, JobDeadError, NotFoundError, UsageError, WaitTimeoutError
+
+
+def register(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "wait",
+        _wait,
+        "wait until a job has ended, and print its result",
+        ["alkstore wait 7", "alkstore wait emails 7 --timeout-s 5m --json"],
+        grant="application",
+        details="QUEUE is optional. The exit status is 0 if the job succeeded, 3 if it is unknown, "
+        "4 if it is dead, 5 if it was cancelled, and 124 after the timeout. A job that succeeded "
+        "or was cancelled is unknown unless its queue keeps history; see `alkstore history`.",
+    )
+    add_job(command)
+    command.add_argument(
+        "--timeout-s",
+        "--timeout",
+        type=duration,
+        metavar="DURATION",
+        help="stop waiting after this long; 0 checks once (default: no limit)",
+    )
+    add_json(command, "one object with the job's status")
+    add_url(command)
+
+
+def _wait(options: argparse.Namespace) -> Iterator[str]:
+    queue, job_id = selected_job(options)
+    with open_store(options) as store:
+        if queue is None and store._engine.is_router:
+            raise UsageError(f"a router needs the job's queue: run `alkstore wait QUEUE {job_id}`")
+        try:
+            status = _wait_with_tenants(store, queue, job_id, options.timeout_s)
+        except TimeoutError as error:
+            raise WaitTimeoutError(str(error)) from error
+    row = _as_row(status)
+    if options.json:
+        yield json_line(row)
+    if status.state == "unknown":
+        scope = "any queue" if queue is None else describe_queue(options)
+        raise NotFoundError(
+            f"no job {job_id} in {scope}; a job that succeeded or was cancelled is found only "
+            "while its queue keeps history: see `alkstore history`"
+        )
+    if status.state == "dead":
+        raise JobDeadError(f"job {job_id} is dead: {status.error}".partition("\n")[0])
+    if status.state == "cancelled":
+        raise JobCancelledError(f"job {job_id} was cancelled")
+    if not options.json:
+        reason = f", but has no result: {status.result_error}" if status.result_error else ""
+        yield printable(f"job {job_id} succeeded{reason}")
+        if row["result"] is not None:
+            yield printable(decode_escapes(row["result"]))
+
+
+def _wait_with_tenants(
+    store: Store, queue: str | None, job_id: int, timeout_s: float | None
+) -> Status[Any]:
+    """Wait for a job of the queue or of one of its tenants, which get_status does not include."""
+    status = wait(store, queue, job_id, timeout_s)
+    if status.state == "unknown" and queue is not None and not store._engine.is_router:
+        [found] = store._engine.execute(store._calls.get_statuses([(None, job_id)]))
+        if found.queue is not None and is_in_queue(found.queue, queue):
+            return wait(store, found.queue, job_id, timeout_s)
+    return status
+
+
+def _as_row(status: Status[Any]) -> Row:
+    """Return a status with the keys and formats of `alkstore get --json`."""
+    row: Row = {
+        name: unix_seconds(name, value) if isinstance(value, datetime) else value
+        for name, value in vars(status).items()
+    }
+    for name in ("progress", "result"):
+        if (value := row[name]) is not None:
+            row[name] = value.text if isinstance(value, RawJson) else json.dumps(value)
+    batch = row.pop("batch")
+    return row | {
+        "batch_state": batch and batch.state,
+        "children": batch and {name: getattr(batch, name) for name in BATCH_COUNTS},
+    }
