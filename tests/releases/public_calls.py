@@ -232,6 +232,19 @@ def shared_limits_and_erasure(store: alkstore.Store) -> None:
     assert queue.purge_history(0) == 0
 
 
+def status(store: alkstore.Store) -> None:
+    queue = store.queue("followed")
+    assert queue.set_history(600)
+    queue.enqueue(1)
+    assert queue.get_counts().ready == 1
+    (job,) = queue.claim_batch("worker", 2)
+    assert job.set_progress(50)
+    assert (job.progress, job.child_results()) == (50, [])
+    assert job.set_result([7])
+    assert job.ack()
+    assert queue.get_status(job.id).result == [7]
+
+
 def notices(store: alkstore.Store) -> None:
     queue = store.queue("reported")
     assert queue.set_dead_notice("reported")
@@ -286,5 +299,6 @@ if __name__ == "__main__":
         if version >= [0, 14]:
             cancelled_batches(store)
             shared_limits_and_erasure(store)
+            status(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

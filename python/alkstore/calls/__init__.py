@@ -197,14 +197,6 @@ class Calls(Protocol):
         `parents`. This is one statement on PostgreSQL, and needs a transaction on SQLite.
         """
 
-    def atomically(
-        self, script: Callable[[], Script[T]], is_one_statement: bool = False
-    ) -> Call[T]:
-        """Run a script in a `tx` so that it cannot commit in part, even in autocommit mode.
-
-        PostgreSQL refuses that mode, unless the script writes with only one statement there.
-        """
-
     def parent_id(self, job_id: int) -> Call[int | None]:
         """Return the ID of the parent that is waiting for this job."""
 
@@ -254,21 +246,6 @@ class Calls(Protocol):
 
     def trigger(self, call_name: str, **arguments: int | str | None) -> Call[Rows]:
         """Describe `trigger_schedule` or `trigger_run`, whose row is as in `fire_schedules`."""
-
-    def stored_schedules(
-        self,
-        name: str | None = None,
-        payload_prefix: str | None = None,
-        runs_below: int | None = None,
-        n: int | None = None,
-        after: str | None = None,
-    ) -> Call[Rows]:
-        """Return the database's time with each schedule, or with NULLs if there are no schedules.
-
-        The other columns are name, spec, queue, payload, next_run_at, whether `schedule` wrote it,
-        runs_ahead, planned_until and paused. `runs_below` selects the calendars with fewer runs
-        ahead. The rows are sorted by name, and `after` and `n` select a page.
-        """
 
     def publish(self, stream: str, payload: str) -> Call[None]: ...
     def publish_batch(self, stream: str, payloads: Iterable[Any]) -> Call[None]: ...

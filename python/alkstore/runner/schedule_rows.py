@@ -22,6 +22,7 @@ from ..store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
 from .cron_syntax import StoredExpression
 from .declarations import PeriodicTask
+from .schedule_query import schedule_query
 
 DECLARATION_START = '{"periodic":'
 # A schedule that was made at run time. Releases before 0.13.0 do not recognize this format, and
@@ -123,13 +124,13 @@ Snapshot: TypeAlias = tuple[datetime, dict[str, StoredSchedule]]
 
 
 def stored_schedules(store: Store, *, tx: object = None, **filters: Any) -> Snapshot:
-    """Return the database's time, and the schedules by name. See `Calls.stored_schedules`."""
+    """Return the database's time, and the schedules by name. See `schedule_query`."""
     snapshot: Snapshot = store._execute(partial(reading(store._calls, **filters).within, tx))
     return snapshot
 
 
 def reading(calls: Calls, **filters: Any) -> Call[Snapshot]:
-    return calls.stored_schedules(**filters).then(_snapshot)
+    return schedule_query(calls, **filters).then(_snapshot)
 
 
 def in_pages(store: Store, **filters: Any) -> Iterator[tuple[datetime, str, StoredSchedule]]:

@@ -19,6 +19,7 @@ from ..calls.arguments import payload_text, short_repr, whole_seconds_or_none
 from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_calls
 from ..errors import InvalidOption, InvalidPayload
+from ..runner.atomic import atomically
 from ..runner.debounce import DEBOUNCE_OPTIONS
 from ..store import StoreCalls
 from .continuation import Continuation
@@ -187,7 +188,7 @@ class Tree:
         queues = [task.queue for task in self._tasks[: self._roots]]
         script = partial(after.script, calls, enqueue, queues) if after else enqueue(None).as_script
         if self._tx is not None or (after is None and not calls.SINGLE_WRITER):
-            return calls.atomically(script, is_one_statement=after is None).within(self._tx)
+            return atomically(calls, script, is_one_statement=after is None).within(self._tx)
         sync_store: Any = store._sync_store
 
         def in_own_transaction(execute: Execute) -> list[int]:

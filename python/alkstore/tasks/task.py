@@ -274,14 +274,14 @@ class Task(Generic[P, R, JobId]):
 
     @overload
     def wait(
-        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration
+        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration | None
     ) -> Status[T]: ...
     @overload
-    def wait(self, job_id: int, *, timeout_s: Duration) -> Status[R]: ...
-    def wait(self, job_id: int, *, timeout_s: Duration) -> Status[Any]:
+    def wait(self, job_id: int, *, timeout_s: Duration | None) -> Status[R]: ...
+    def wait(self, job_id: int, *, timeout_s: Duration | None) -> Status[Any]:
         """Wait until a job's state is `succeeded`, `dead`, `cancelled` or `unknown`.
 
-        A job whose enqueue has not been committed is `unknown`.
+        A job whose enqueue has not been committed is `unknown`. `timeout_s=None` sets no limit.
 
         Returns:
             The job's status, as from `Task.get_status()`.
@@ -296,11 +296,11 @@ class Task(Generic[P, R, JobId]):
 
     @overload
     async def await_job(
-        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration
+        self: Task[P, Coroutine[Any, Any, T], JobId], job_id: int, *, timeout_s: Duration | None
     ) -> Status[T]: ...
     @overload
-    async def await_job(self, job_id: int, *, timeout_s: Duration) -> Status[R]: ...
-    async def await_job(self, job_id: int, *, timeout_s: Duration) -> Status[Any]:
+    async def await_job(self, job_id: int, *, timeout_s: Duration | None) -> Status[R]: ...
+    async def await_job(self, job_id: int, *, timeout_s: Duration | None) -> Status[Any]:
         """The async version of `Task.wait()`."""
         self._refuse_wait_in_tx()
         store = await self._database.async_store()

@@ -5,13 +5,14 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 import alkstore
+from alkstore.runner.schedule_query import schedule_query
 
 PAST = datetime(2020, 1, 1, tzinfo=UTC)
 FUTURE = datetime(2100, 1, 1, tzinfo=UTC)
 
 
 def stored(store: alkstore.Store, **filters) -> list:
-    return store._execute(lambda: store._calls.stored_schedules(**filters))
+    return store._execute(lambda: schedule_query(store._calls, **filters))
 
 
 def test_pause_and_resume_return_whether_they_changed_the_schedule(store: alkstore.Store) -> None:

@@ -50,6 +50,9 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     assert_type(await ping.using(tx=connection).after([batch.prepare(user)]).aenqueue(1), int)
     assert_type(welcome.get_progress(1).remaining, int)
     assert_type(await app.acontinue_with([ping.prepare(1)]), list[int])
+    assert_type(welcome.wait(1, timeout_s=5).result, str | None)
+    assert_type((await ping.aget_status(1)).result, None)
+    assert_type(welcome.get_counts().ready, int)
     assert_type(drain(app), int)
     enqueued(welcome)[0]["user"]
     app.worker(concurrency=2).run()

@@ -363,7 +363,7 @@ class _AsyncAdapter:
 
     def _execute_in_turn(self, engine: Engine, call: Call[Any]) -> Any:
         with self._turns:
-            return engine.execute(call)
+            return call(engine.execute)
 
 
 # The job whose handler, subtask or callback is running, and the threads of its worker.

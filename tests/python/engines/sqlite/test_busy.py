@@ -68,6 +68,11 @@ CALLS: dict[str, Callable[[Scene, Any], object]] = {
     "Queue.get_children": lambda s, tx: s.queue.get_children(s.pending, tx=tx) == [],
     "Queue.get_progress": lambda s, tx: s.queue.get_progress(s.pending, tx=tx),
     "Queue.cancel_batch": lambda s, tx: s.queue.cancel_batch(s.pending, tx=tx),
+    "Queue.get_status": lambda s, tx: s.queue.get_status(s.pending, tx=tx).state == "waiting",
+    "Queue.get_counts": lambda s, tx: s.queue.get_counts(tx=tx).dead == 1,
+    "JobHandle.set_progress": lambda s, tx: s.claimed.set_progress(1, tx=tx),
+    "JobHandle.set_result": lambda s, tx: s.claimed.set_result(1, tx=tx),
+    "JobHandle.child_results": lambda s, tx: s.claimed.child_results(tx=tx) == [],
     "JobHandle.children": lambda s, tx: s.claimed.children(tx=tx) == [],
     "JobHandle.parent_id": lambda s, tx: s.claimed.parent_id(tx=tx) is None,
     "Queue.sweep_expired": lambda s, tx: s.queue.sweep_expired(tx=tx),
@@ -107,6 +112,9 @@ READING = (
     "Queue.is_notice",
     "Queue.get_children",
     "Queue.get_progress",
+    "Queue.get_status",
+    "Queue.get_counts",
+    "JobHandle.child_results",
     "JobHandle.children",
     "JobHandle.parent_id",
     "Queue.dead_jobs",
@@ -132,6 +140,7 @@ def test_these_tests_cover_every_public_method() -> None:
 def template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("template") / "app.db"
     with alkstore.open(path) as store:
+        store.queue("q").set_history(3600)
         store.schedule("due", "@every 1h", "q", 1)
         with store.transaction() as tx:
             tx.connection.execute("UPDATE __alkstore_schedule_2 SET next_run_at = unixepoch()")
