@@ -109,7 +109,7 @@ def _preview(options: argparse.Namespace, tenant: str) -> str:
     with open_views(options) as views:
         counts = erasure.count_tenant(views, tenant)
     if not counts:
-        return "No queue has jobs, history or schedules of this tenant. Check the name."
+        return "No queue has jobs, attempts or schedules of this tenant. Check the name."
     columns = [Column("QUEUE"), *(Column(kind.upper(), right=True) for kind in erasure.KINDS)]
     rows = [[queue, *(str(counts[queue][kind]) for kind in erasure.KINDS)] for queue in counts]
     return table(columns, rows, get_terminal_size().columns)
