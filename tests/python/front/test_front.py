@@ -181,7 +181,7 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
     url = roles.create(kind)
     alkstore.open(url).close()
     for what, who in {
-        "alkstore.enqueue('q', '1')": ("producer", "operator"),
+        "alkstore.enqueue('q', '1')": ("application", "producer", "operator"),
         "alkstore.claim('q', 'w')": ("worker", "operator"),
         "alkstore.claim_with_capacity('q', 'w')": ("worker", "operator"),
         "alkstore.outbox_claim_with_capacity('o', 'w')": ("worker", "operator"),
@@ -658,7 +658,7 @@ def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg
     shard = databases.url(name)
     install_router("0.7.0", empty_pg_url, shard)  # the last release without limits
     with closing(Roles(empty_pg_url)) as roles:
-        granted = {kind: roles.create(kind) for kind in KINDS}
+        granted = {kind: roles.create(kind) for kind in KINDS if kind != "application"}
         operator, by_hand = granted["operator"], roles.create()
         grants = """
             GRANT USAGE ON SCHEMA alkstore TO "{0}";

@@ -741,7 +741,7 @@ def test_a_manual_grant_on_doctor_survives_an_upgrade(empty_pg_url):
 def test_roles_of_0_7_0_can_use_limits_and_delayed_releases(empty_pg_url):
     install_release("0.7.0", empty_pg_url)
     with closing(Roles(empty_pg_url)) as roles:
-        granted = {kind: roles.create(kind) for kind in KINDS}
+        granted = {kind: roles.create(kind) for kind in KINDS if kind != "application"}
         by_hand = roles.create()
         name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(by_hand)["user"]))
         grants = """
