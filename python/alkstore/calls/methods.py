@@ -75,8 +75,9 @@ def call_method(describe: Callable[Concatenate[Any, P], Operation[T]]) -> CallMe
     @wraps(describe)
     def call_for_bool(caller: HasStore[Any], *args: P.args, **kwargs: P.kwargs) -> Any:
         result = call(caller, *args, **kwargs)
-        return PendingBool(result, describe.__name__) if type(result) is CoroutineType else result
+        return PendingBool(result, label) if type(result) is CoroutineType else result
 
+    label = f"{describe.__name__}()"
     returns_bool = describe.__annotations__["return"] == "Call[bool]"
     # The cast adds the overloads that distinguish sync callers from async ones.
     return cast(CallMethod[P, T], call_for_bool if returns_bool else call)
@@ -96,7 +97,7 @@ class PendingBool:
 
     def __bool__(self) -> bool:
         self._coroutine.close()  # avoids the "never awaited" warning
-        raise TypeError(f"{self._method}() is async here: await it before you test its result")
+        raise TypeError(f"{self._method} is async here: await it before you test its result")
 
     def __getattribute__(self, name: str) -> Any:
         # This includes __class__, so that callers which use inspect.iscoroutine() still await it.

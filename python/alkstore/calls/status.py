@@ -117,8 +117,9 @@ class Counts(NamedTuple):
 
 def to_status(row: Sequence[Any]) -> Status[Any]:
     times = (None if at is None else to_datetime(at) for at in row[4:8])
-    fields = [*row[:4], *times, row[8], json_value(row[9]), json_value(row[10]), row[11]]
-    return Status(*[*fields, row[-1] and to_progress(row[12:])])
+    fields: list[Any] = [*row[:4], *times, row[8], *map(json_value, row[9:11]), row[11]]
+    fields.append(row[-1] and to_progress(row[12:]))
+    return Status(*fields)
 
 
 def to_child_result(row: Sequence[Any]) -> ChildResult:

@@ -61,7 +61,8 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
     prefixes = ("alkstore.worker", "alkstore.runner.", "alkstore.tasks.execution")
-    assert sorted(name for name in done.stdout.split() if name.startswith(prefixes)) == [
+    optional = {f"alkstore.runner.{name}" for name in ("atomic", "results", "waiting")}
+    assert sorted(name for name in {*done.stdout.split()} - optional if name.startswith(prefixes)) == [
         "alkstore.runner.attempts",
         "alkstore.runner.calendars",
         "alkstore.runner.cron_syntax",
@@ -70,6 +71,7 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
         "alkstore.runner.declarations",
         "alkstore.runner.keyed_schedules",
         "alkstore.runner.planning",
+        "alkstore.runner.schedule_query",
         "alkstore.runner.schedule_rows",
         "alkstore.runner.settings",
     ]

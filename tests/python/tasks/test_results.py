@@ -253,6 +253,8 @@ def test_progress_is_a_checkpoint(engine_app):
     @engine_app.task(max_attempts=2)
     async def awaited():
         job = current_job()
+        with pytest.raises(TypeError, match="progress is async"):
+            bool(job.progress)
         await job.set_progress((await job.progress or 0) + 1)
         seen.append(await job.progress)
         raise Retry("again", 0)
