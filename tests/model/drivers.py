@@ -15,6 +15,7 @@ import psycopg
 from tests.model import streams
 from tests.model.history import Record
 from tests.model.job import CONDITIONS, Batch
+from tests.model.status import Status
 
 CLAIM_COLUMNS = [
     "job_id", "queue", "payload", "attempt", "claim_expires_at", "priority", "max_attempts",
@@ -29,6 +30,7 @@ JOB_COLUMNS = [
 ]  # fmt: skip
 HISTORY_COLUMNS = list(Record._fields)
 BATCH_COLUMNS = list(Batch._fields)
+STATUS_COLUMNS = [*Status._fields, "batch_state", *BATCH_COLUMNS[3:8]]
 OUTBOX = "__alkstore_outbox_"  # Prefix of the reserved queue that stores an outbox's messages.
 STATS = (*CONDITIONS, "paused")
 TOTALS_COLUMNS = ["queue", *CONDITIONS, "oldest_ready_at", "paused", "tenants"]
@@ -107,6 +109,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._batch")
         self.run("DELETE FROM alkstore._batch_tally")
         self.run("DELETE FROM alkstore._ended_batch")
+        self.run("DELETE FROM alkstore._status")
         self.run("DELETE FROM alkstore._receipt")
         self.run("DELETE FROM alkstore._deletion_scan")
         self.run("DELETE FROM alkstore._event")
@@ -289,6 +292,16 @@ class Postgres(Driver, streams.Postgres):
     def history(self) -> list[Row]:
         return self.run(f"SELECT {_as_numbers(HISTORY_COLUMNS)} FROM alkstore.job_history")
 
+    def statuses(self, queue: str | None, ids: list[int]) -> list[Row]:
+        source = "unnest(%s::bigint[]) id, alkstore.get_status(%s::text, id)"
+        rows = self.run(f"SELECT {_as_numbers(STATUS_COLUMNS)} FROM {source}", ids, queue)
+        assert [row[0] for row in rows] == ids
+        return [row for row in rows if set(row[1:]) != {"unknown", None}]
+
+    def get_child_results(self, queue: str, id: int) -> list[Row]:
+        sql = "SELECT job_id, queue, result::text, result_error"
+        return self.run(f"{sql} FROM alkstore.get_child_results(%s, %s::bigint)", queue, id)
+
     def is_notice(self, queue: str, id: int) -> bool:
         return bool(self.run("SELECT alkstore.is_notice(%s, %s::bigint)", queue, id)[0][0])
 
@@ -357,7 +370,7 @@ class Sqlite(Driver, streams.Sqlite):
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
         batches = ("child", "batch", "ended_batch")
         tenants = ("inherited_limit", "sweep_mark", "deletion_scan")
-        for table in (*jobs, *others, *batches, *tenants, "event", "consumer"):
+        for table in (*jobs, *others, *batches, *tenants, "status", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
     def set_now(self, now: int) -> None:
@@ -419,6 +432,7 @@ class Sqlite(Driver, streams.Sqlite):
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         columns = {"retry": ", error, delay_s", "fail": ", error", "heartbeat": ", extend_s"}
+        columns |= {"set_progress": ", progress", "set_result": ", result, error"}
         columns["release"] = ", delay_s" if more else ""
         sql = (
             f"INSERT INTO alkstore_{call}(queue, job_id, attempt{columns.get(call, '')}) "
@@ -560,6 +574,16 @@ class Sqlite(Driver, streams.Sqlite):
     def history(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore_job_history")
 
+    def statuses(self, queue: str | None, ids: list[int]) -> list[Row]:
+        sql = "SELECT * FROM alkstore_status WHERE queue = coalesce(?, queue) AND job_id = ?"
+        return [row for id in ids for row in self.run(sql, queue, id)]
+
+    def get_child_results(self, queue: str, id: int) -> list[Row]:
+        sql = """
+            SELECT job_id, queue, result, result_error FROM alkstore_child_results
+            WHERE parent_queue = ? AND parent_id = ? ORDER BY job_id"""
+        return self.run(sql, queue, id)
+
     def is_notice(self, queue: str, id: int) -> bool:
         sql = "SELECT 1 FROM alkstore_notices WHERE queue = ? AND job_id = ?"
         return bool(self.run(sql, queue, id))
@@ -602,7 +626,7 @@ def _rows(array: list[list[Any]] | None) -> list[Row]:
 
 
 def _as_numbers(columns: list[str]) -> str:
-    casts = {"payload": "payload::text"}
+    casts = {name: f"{name}::text" for name in ("payload", "progress", "result")}
     return ", ".join(
         f"extract(epoch FROM {c})::bigint" if c.endswith("_at") else casts.get(c, c)
         for c in columns

@@ -26,7 +26,8 @@ class ErasureSteps(ScheduleSteps):
 
     def purge_history(self, rng: Random) -> None:
         queue, age_s = self.choose_queue(rng), rng.choice((0, 1, 2**31 - 1))
-        if (records := [*self.model.history, *self.model.ended_batches]) and rng.random() < 0.8:
+        records = [record for table in self.model.record_tables for record in table]
+        if records and rng.random() < 0.8:
             record = rng.choice(records)
             queue = record.queue
             age_s = self.model.now - (record.ended_at or 0) + rng.randint(0, 1)

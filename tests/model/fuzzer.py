@@ -21,6 +21,7 @@ from tests.model.history import Record
 from tests.model.job import Batch
 from tests.model.schedules import COLUMNS as SCHEDULE_COLUMNS
 from tests.model.schedules import NEVER
+from tests.model.status import Status
 from tests.model.tenants import is_tenant, prefix
 
 NOW = 1_000_000_000
@@ -50,6 +51,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "payload": ("'{\"a\": 1}'", "'null'", "'[]'", "'\"\\u0000\"'"),
     "payloads": ("'[]'", "'[1, {\"a\": 2}]'"),
     "job_payload": ("'{\"a\": 1}'", "'null'", "NULL"),
+    **dict.fromkeys(("progress", "result"), ("'{\"a\": 1}'", "'null'", "NULL")),
     "catch_up": ("'all'", "'latest'", "'merge'"),
     "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9", "10", "10", "11", "13"),
     "attempt": ("1", "1", "2"),
@@ -160,6 +162,8 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "retry": ("queue", "job_id", "attempt", "error", "delay_s"),
     "heartbeat": ("queue", "job_id", "attempt", "extend_s"),
     "cancel": ("queue", "job_id"),
+    "set_progress": ("queue", "job_id", "attempt", "progress"),
+    "set_result": ("queue", "job_id", "attempt", "result", "error"),
     "cancel_batch": ("queue", "job_id", "n"),
     "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
     "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
@@ -207,6 +211,8 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
+        "get_status": ("queue", "job_id"),
+        "get_child_results": ("queue", "job_id"),
         "get_batch": ("queue", "job_id"),
         "get_parent": ("queue", "job_id"),
         "is_notice": ("queue", "job_id"),
@@ -396,6 +402,7 @@ class PostgresFuzzer(Fuzzer):
             "_batch",
             "_batch_tally",
             "_ended_batch",
+            "_status",
             "_paused_queue",
             "_queue_limit",
             "_queue_setting",
@@ -467,6 +474,7 @@ class SqliteFuzzer(Fuzzer):
             "child",
             "batch",
             "ended_batch",
+            "status",
             "paused_queue",
             "queue_limit",
             "inherited_limit",
@@ -527,6 +535,11 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
     detailed = [row[0] for kind in ("live", "dead") for row in driver.job_details(kind, None)]
     if sorted(detailed) != list(jobs):
         yield f"the views of job details list the jobs {detailed}"
+    for row in driver.statuses(None, [2, 13]):  # The jobs that have a valid claim.
+        status = Status(*row[: len(Status._fields)])
+        is_valid = isinstance(status.progress, str | None) and len(status.progress or "") <= 8192
+        if not is_valid or (status.result is not None and status.state != "succeeded"):
+            yield f"get_status returns {status!r:.300}"
     for row in driver.child_jobs():
         parent_id, id, queue, outcome = row
         valid = type(parent_id) is int and parent_id in jobs and parent_id < id
@@ -583,6 +596,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
     for more in ({}, {}, {"visibility_timeout_s": 1}, {}, {"dead_letter_retention_s": 0}):
         driver.enqueue("q", "1", {**options, **more})
     driver.claim_with_capacity("q", "w", 5, None, None, "i", 1)
+    driver.settle("set_result", "q", 2, 1, "42", None)
     driver.settle("release", "q", 1, 1)
     driver.settle("fail", "q", 4, 1, "boom")
     driver.settle("fail", "q", 5, 1, "boom")

@@ -63,6 +63,9 @@ class Job:
     is_parent: bool = False  # Was ever given a child.
     acked_children: int = 0
     cancelling: bool = False  # Was marked by cancel_batch.
+    has_reported: bool = False  # Has called set_progress or set_result.
+    progress: str | None = None
+    staged: tuple[int, str | None, str | None] = (0, None, None)  # attempt, result, error
 
     @property
     def state(self) -> str:

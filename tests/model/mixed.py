@@ -29,7 +29,8 @@ MIXED_WEIGHTS = {
     "sweep_expired": 3, "sweep_in_batches": 3,
     "set_limit": 2, "set_prefix_limit": 2, "set_history": 2, "set_dead_notice": 2, "get_history": 1,
     "is_notice": 2, "set_shared_limit": 2, "erase_tenant": 1, "purge_history": 1,
-    "read_job_details": 2,
+    "read_job_details": 2, "set_progress": 3, "set_result": 3, "report_and_settle": 6,
+    "get_status": 1, "get_child_results": 2,
     "schedule": 1, "set_schedule": 3, "extend_calendar": 1, "unschedule": 1, "fire_schedules": 1,
     "trigger_schedule": 3, "trigger_run": 3, "pause_or_resume_schedule": 1, "reach_boundary": 2,
     "publish": 1, "subscribe": 1, "unsubscribe": 1, "read_stream": 1, "save_offset": 1,
@@ -62,6 +63,7 @@ FEATURES: dict[str, Callable[[Model, Job], object]] = {
     "expiry": lambda model, job: job.expired(model.now),
     "lapse": lambda model, job: job.state == "processing" and job.lapsed(model.now),
     "history": lambda model, job: any(record.job_id == job.id for record in model.history),
+    "report": lambda model, job: job.has_reported,
     "notice": lambda model, job: job.died_at == model.now and model.notice_queue(job.queue),
 }
 # The features of the jobs that a method of the machine adds to the live jobs, or removes.

@@ -15,6 +15,7 @@ from tests.model.history import NOTICE, Record, notice_payload
 from tests.model.job import CONDITIONS, Batch, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
+from tests.model.status import ENDED_STATES, Status
 from tests.model.streams import Streams
 from tests.model.tenants import (
     MARK,
@@ -57,6 +58,8 @@ class Model(Streams):
         self.notice_queues: dict[str, str | None] = {}
         self.history: dict[Record, int] = {}  # The last second in which each record is kept.
         self.ended_batches: dict[Batch, int] = {}  # Likewise.
+        self.status_records: dict[Status, int] = {}  # Likewise.
+        self.result_parents: dict[int, int] = {}  # By the ID of an acked child with a result.
         # By instance and queue
         self.requests: dict[tuple[str, str], Requests] = defaultdict(Requests)
         self.last_id = 0
@@ -424,6 +427,7 @@ class Model(Streams):
         job = self.held(queue, id, attempt)
         if job is not None:
             self.record(job, "done")
+            self.record_status(job, "done")
             self.remove_live(job, "done")
         return job is not None
 
@@ -518,6 +522,7 @@ class Model(Streams):
         if job is None or job.queue != queue:
             return False
         self.record(job, "cancelled")
+        self.record_status(job, "cancelled")
         self.remove_live(job, "cancelled")
         return True
 
@@ -542,7 +547,7 @@ class Model(Streams):
         old = [job for job in self.dead.values() if covers(queue, job.queue) and self.prunable(job)]
         for job in old:
             self.discard(job.queue, job.id)
-        records = self.prune(self.history, queue) + self.prune(self.ended_batches, queue)
+        records = sum(self.prune(table, queue) for table in self.record_tables)
         for name, limit in self.inherited_limits(queue).items():
             if limit.is_idle(self.now, len(self.lease_ends(name))):
                 del self.limits[name]
@@ -610,6 +615,49 @@ class Model(Streams):
         keep_s = self.keep_s(job.queue)
         if keep_s and job.claim_expires_at is not None:
             self.history[Record.of(job, outcome, error, self.now)] = self.now + keep_s
+
+    @property
+    def record_tables(self) -> list[dict[Any, int]]:
+        return [self.history, self.ended_batches, self.status_records]
+
+    # -- Status, progress and results
+
+    def set_progress(self, queue: str, id: int, attempt: int, progress: str | None) -> bool:
+        if job := self.held(queue, id, attempt):
+            job.has_reported, job.progress = True, progress
+        return job is not None
+
+    def set_result(
+        self, queue: str, id: int, attempt: int, result: str | None, error: str | None
+    ) -> bool:
+        if not self.keep_s(queue):
+            raise InvalidOption
+        if job := self.held(queue, id, attempt):
+            job.has_reported, job.staged = True, (attempt, result, error)
+        return job is not None
+
+    def record_status(self, job: Job, outcome: str) -> None:
+        if (keep_s := self.keep_s(job.queue)) and (job.has_reported or not self.held(*job.claim)):
+            status = Status.of_ending(job, outcome, self.now)
+            self.status_records[status] = self.now + keep_s
+            if job.id in self.children and (status.result, status.result_error) != (None, None):
+                self.result_parents[job.id] = self.children[job.id].parent_id
+
+    def statuses(self) -> list[tuple[Any, ...]]:
+        """Return the row of get_status for each job that is not unknown."""
+        errors = {r.job_id: r.error for r in sorted(self.history) if r.error is not None}
+        ended = [Status.of_record(r) for r in self.history if r.outcome in ENDED_STATES]
+        ended += self.status_records
+        rows = {row.job_id: row._replace(error=errors.get(row.job_id)) for row in ended}
+        rows |= {id: Status.of_job(job, self.now) for id, job in (self.live | self.dead).items()}
+        batches = {batch.job_id: batch[2:8] for batch in self.batches()}
+        return sorted((*row, *batches.get(id, [None] * 6)) for id, row in rows.items())
+
+    def get_child_results(self, queue: str, id: int) -> list[tuple[Any, ...]]:
+        if not any(batch[:2] == (id, queue) for batch in self.batches()):
+            return []
+        rows = [row for row in self.status_records if self.result_parents.get(row.job_id) == id]
+        return sorted((row.job_id, row.queue, row.result, row.result_error) for row in rows)
 
     # -- Pausing
 
@@ -756,6 +804,7 @@ class Model(Streams):
             if owns(child.queue):
                 child.queue = base_queue(child.queue)
         deleted += delete_keys(self.history, lambda record: record.job_id in ids)
+        deleted += delete_keys(self.status_records, lambda r: owns(r.queue) or r.job_id in ids)
         deleted += delete_keys(self.ended_batches, lambda batch: owns(batch.queue))
         deleted += delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
         counted = [*self.own_limits(), *self.paused, *(row[0] for row in self.queue_settings())]
@@ -773,7 +822,7 @@ class Model(Streams):
             is_old = older_than_s == 0 or record.ended_at <= self.now - older_than_s
             return is_old and covers(queue, record.queue)
 
-        return delete_keys(self.history, is_purged) + delete_keys(self.ended_batches, is_purged)
+        return sum(delete_keys(table, is_purged) for table in self.record_tables)
 
     # -- Tenants
 

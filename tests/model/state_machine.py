@@ -16,6 +16,7 @@ from tests.model.history_steps import HistorySteps
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE
 from tests.model.pending_steps import PendingSteps
 from tests.model.schedules import CORRECTION_S, NEVER
+from tests.model.status_steps import StatusSteps
 from tests.model.stream_steps import StreamSteps
 from tests.model.tenant_steps import TenantSteps
 
@@ -88,6 +89,12 @@ ERASURE_WEIGHTS = {
     "retry": 3, "claim_and_fail": 10, "set_history": 8, "set_dead_notice": 6, "set_limit": 2,
     "set_schedule": 2, "pause_or_resume": 2, "move_clock": 4, "read_job_details": 5,
 }  # fmt: skip
+STATUS_WEIGHTS = {
+    "set_history": 12, "report_and_settle": 20, "set_progress": 3, "set_result": 3, "get_status": 1,
+    "get_child_results": 5, "enqueue": 10, "enqueue_parent": 5, "add_children": 8, "claim": 3,
+    "ack": 3, "ack_batch": 2, "settle_batch": 3, "retry": 3, "fail": 2, "revive": 3, "discard": 1,
+    "cancel": 3, "cancel_claimed": 3, "cancel_batch": 1, "purge_history": 1, "jump_to_deadline": 6,
+}  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,
     "trim_stream": 2, "move_clock": 2, "begin_or_savepoint": 2, "commit_or_rollback": 4,
@@ -101,6 +108,7 @@ class StateMachine(
     HistorySteps,
     PendingSteps,
     ErasureSteps,
+    StatusSteps,
     StreamSteps,
     Comparison,
 ):
@@ -121,6 +129,8 @@ class StateMachine(
             self.compare_history()
             self.compare_children()
             self.compare_tenants(rng)
+            if self.uses_status:
+                self.compare_status(None)
             self.cancel_unordered(notices)
             self.note_lapsed_claims()
         except Exception as error:
@@ -256,7 +266,7 @@ class StateMachine(
             add(job.claim_expires_at, CLAIM_OPERATIONS, job.claim)
         for job in self.model.dead.values():
             add(job.pruned_after, ("sweep_expired",), job.queue)
-        for record, until in (self.model.history | self.model.ended_batches).items():
+        for record, until in (row for table in self.model.record_tables for row in table.items()):
             if until < self.model.now + 3600:
                 add(until, ("sweep_in_batches",), record.queue)
         for schedule in self.model.schedules.values():

@@ -32,6 +32,7 @@ from tests.model.state_machine import (
     PENDING_WEIGHTS,
     SCHEDULE_WEIGHTS,
     SHARED_LIMIT_WEIGHTS,
+    STATUS_WEIGHTS,
     STREAM_WEIGHTS,
     TENANT_WEIGHTS,
     WEIGHTS,
@@ -139,6 +140,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         (CHILD_WEIGHTS, STEPS // 2),
         (TENANT_WEIGHTS, STEPS // 3),
         (SHARED_LIMIT_WEIGHTS, STEPS // 5),
+        (STATUS_WEIGHTS, STEPS // 5),
     ],
     ids=[
         "without limits",
@@ -151,6 +153,7 @@ def sqlite(path: str | Path, sql: str) -> Sqlite:
         "parents and children",
         "tenants",
         "shared limits",
+        "progress and results",
     ],
 )
 def test_both_engines_match_the_model_through_raw_sql(

@@ -11,7 +11,7 @@ BEGIN
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
     alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
     alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt,
-    alkstore._child, alkstore._batch, alkstore._batch_tally, alkstore._ended_batch RESTART IDENTITY;
+    alkstore._child, alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -68,6 +68,8 @@ AS $$
     (SELECT (b.ctid, b.*)::text FROM alkstore._batch_tally b ORDER BY b.parent_id, b.first_id)
     UNION ALL
     (SELECT (b.ctid, b.*)::text FROM alkstore._ended_batch b ORDER BY b.job_id)
+    UNION ALL
+    (SELECT (r.ctid, r.*)::text FROM alkstore._status r ORDER BY r.job_id)
     UNION ALL
     (SELECT (r.ctid, r.*)::text FROM alkstore._receipt r ORDER BY r.instance, r.queue, r.request)
     UNION ALL

@@ -195,7 +195,7 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore.batches ORDER BY 1 $$,
   '1|cancelled|1|0|0|0|1');
 SELECT pg_temp.advance(61);
-SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('p') $$, '0|1');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('p') $$, '0|2');
 SELECT pg_temp.expect($$ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore.batches ORDER BY 1 $$);
 SELECT pg_temp.verdict('[batches] a tenant inherits history, and a sweep of the base queue prunes its records');
 

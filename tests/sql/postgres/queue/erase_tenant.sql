@@ -147,7 +147,7 @@ SELECT alkstore.enqueue('c', payload => '0');
 SELECT alkstore.add_children('p/tenant=a', 3, 'c', ARRAY(SELECT job_id FROM alkstore.jobs WHERE queue = 'c'));
 SELECT alkstore.cancel('p/tenant=a', job_id => 3);
 SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $$, '1|dead', '3|cancelled');
-SELECT pg_temp.expect($$ SELECT * FROM alkstore.erase_tenant('a') $$, '3|true');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.erase_tenant('a') $$, '4|true');
 SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $$);
 SELECT pg_temp.verdict('[erase-tenant] dead and finished batches are deleted');
 

@@ -63,7 +63,7 @@ SELECT alkstore.revive('q', 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
 SELECT pg_temp.expect($$ SELECT state, progress FROM alkstore.get_status('q', 1) $$, 'running|7');
 SELECT alkstore.ack('q', 1, 5);
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] progress survives a retry, a release, a lapse, a failure and a revive');
 
 SELECT pg_temp.fresh();
@@ -80,7 +80,7 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '3')
 SELECT pg_temp.expect_effect($$ alkstore.set_progress('q', 3, 1, '7') $$, 'true, changed');
 SELECT alkstore.release('q', 3, 1);
 SELECT alkstore.cancel('q', 3);
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] without history, an ack or a cancel deletes the progress');
 
 SELECT pg_temp.fresh();
@@ -114,7 +114,7 @@ SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT pruned FROM alkstore.sweep_expired('q') $$, '1');
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q', 1) $$, 'unknown');
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q', 2) $$, 'unknown');
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] discarding or pruning a dead job deletes its progress, even with history');
 
 SELECT pg_temp.fresh();
@@ -126,7 +126,7 @@ SELECT alkstore.set_history('q', keep_s => NULL);
 SELECT alkstore.retry('q', 1, 1, delay_s => 0);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
 SELECT alkstore.ack('q', 1, 2);
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] progress is still deleted after history was turned on and off');
 
 SELECT pg_temp.fresh();
@@ -139,7 +139,7 @@ SELECT pg_temp.expect($$ SELECT unique_key, serial_key FROM alkstore.jobs WHERE 
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$);
 SELECT alkstore.ack('q', 1, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] a job with progress keeps its keys and frees its slot');
 
 SELECT pg_temp.fresh();
@@ -171,7 +171,7 @@ SELECT alkstore.enqueue('q/tenant=a', '0');
 SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a') $$, '4');
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 1) $$, 'unknown');
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 3) $$, 'unknown');
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._report $$, '0');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._status $$, '0');
 SELECT pg_temp.verdict('[progress] erasure deletes the progress of live and dead jobs');
 
 SELECT * FROM finish();

@@ -243,7 +243,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('p');
 SELECT expired, pruned FROM alkstore_swept;
---> 0|1
+--> 0|2
 SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore_batches ORDER BY 1;
 --> (no rows)
 

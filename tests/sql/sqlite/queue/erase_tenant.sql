@@ -201,7 +201,7 @@ SELECT job_id, state FROM alkstore_batches ORDER BY 1;
 --> 3|cancelled
 INSERT INTO alkstore_erase_tenant(tenant) VALUES ('a');
 SELECT * FROM alkstore_deleted;
---> 3|1
+--> 4|1
 SELECT job_id, state FROM alkstore_batches ORDER BY 1;
 --> (no rows)
 

@@ -100,7 +100,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 SELECT state, progress FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
 --> running|7
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 5);
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0
 
 -- [progress] without history, an ack or a cancel deletes the progress
@@ -126,7 +126,7 @@ INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('q',
 --> 1
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 3, 1);
 INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 3);
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0
 
 -- [progress] with history, progress is kept after an ack or a cancel
@@ -180,7 +180,7 @@ SELECT state FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
 --> (no rows)
 SELECT state FROM alkstore_status WHERE queue = 'q' AND job_id = 2;
 --> (no rows)
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0
 
 -- [progress] progress is still deleted after history was turned on and off
@@ -197,7 +197,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 2);
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0
 
 -- [progress] a job with progress keeps its keys and frees its slot
@@ -218,7 +218,7 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0
 
 -- [progress] sweeps and purges keep the progress of live and dead jobs
@@ -269,5 +269,5 @@ SELECT state FROM alkstore_status WHERE queue = 'q/tenant=a' AND job_id = 1;
 --> (no rows)
 SELECT state FROM alkstore_status WHERE queue = 'q/tenant=a' AND job_id = 3;
 --> (no rows)
-SELECT count(*) FROM __alkstore_report;
+SELECT count(*) FROM __alkstore_status;
 --> 0

@@ -1,0 +1,122 @@
+-- The results of a parent's children.
+BEGIN;
+SELECT plan(7);
+\ir ../clock.sql
+\ir ../_effects.sql
+\ir ../_steps.sql
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q/tenant=a', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2, 3, 4, 5]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2', '3', '4', '5');
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 3, 1, NULL, error => 'too large') $$, 'true, changed');
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT pg_temp.expect_effect($$ alkstore.set_progress('q/tenant=a', 4, 1, '7') $$, 'true, changed');
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 5, 1, '50') $$, 'true, changed');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$);
+SELECT alkstore.ack('q/tenant=a', 3, 1);
+SELECT alkstore.ack('q/tenant=a', 2, 1);
+SELECT alkstore.ack('q/tenant=a', 4, 1);
+SELECT alkstore.cancel('q/tenant=a', 5);
+SELECT pg_temp.expect(
+  $$ SELECT * FROM alkstore.get_child_results('q', 1) $$,
+  '2|q/tenant=a|20|NULL', '3|q/tenant=a|NULL|too large');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('other', 1) $$);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 9) $$);
+SELECT pg_temp.verdict('[child-results] acked children with a result or a result error are listed in ID order');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2]);
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT alkstore.ack('q/tenant=a', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$, '2|q/tenant=a|20|NULL');
+SELECT alkstore.fail('q', 1, 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$, '2|q/tenant=a|20|NULL');
+SELECT alkstore.revive('q', 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.ack('q', 1, 2);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$, '2|q/tenant=a|20|NULL');
+SELECT pg_temp.verdict('[child-results] results can be read while the parent is running, dead or recorded');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2]);
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT alkstore.ack('q/tenant=a', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 1);
+SELECT alkstore.discard('q', 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$);
+SELECT pg_temp.expect($$ SELECT result FROM alkstore.get_status('q/tenant=a', 2) $$, '20');
+SELECT pg_temp.verdict('[child-results] a discarded parent has no results');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2]);
+SELECT alkstore.ack('q/tenant=a', 2, 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$, '2|q/tenant=a|20|NULL');
+SELECT pg_temp.verdict('[child-results] a job that became a child after it set its result is listed');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2]);
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT alkstore.fail('q/tenant=a', 2, 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$);
+SELECT alkstore.revive('q/tenant=a', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 2, '21') $$, 'true, changed');
+SELECT alkstore.ack('q/tenant=a', 2, 2);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$, '2|q/tenant=a|21|NULL');
+SELECT pg_temp.verdict('[child-results] a revived child is listed with its last result');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '3');
+SELECT alkstore.add_children('q', 1, 'q', ARRAY[2]);
+SELECT alkstore.add_children('q', 2, 'q/tenant=a', ARRAY[3]);
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 3, 1, '30') $$, 'true, changed');
+SELECT alkstore.ack('q/tenant=a', 3, 1);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 2) $$, '3|q/tenant=a|30|NULL');
+SELECT pg_temp.verdict('[child-results] grandchildren are not listed');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2]);
+SELECT pg_temp.expect_effect($$ alkstore.set_result('q/tenant=a', 2, 1, '20') $$, 'true, changed');
+SELECT alkstore.ack('q/tenant=a', 2, 1);
+SELECT pg_temp.advance(101);
+SELECT pg_temp.expect($$ SELECT pruned FROM alkstore.sweep_expired('q') $$, '2');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.get_child_results('q', 1) $$);
+SELECT pg_temp.expect($$ SELECT succeeded FROM alkstore.get_status('q', 1) $$, '1');
+SELECT pg_temp.verdict('[child-results] a result is pruned even if the parent has not run');
+
+SELECT * FROM finish();
+ROLLBACK;

@@ -1,0 +1,168 @@
+-- The results of a parent's children.
+
+-- [child-results] acked children with a result or a result error are listed in ID order
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q/tenant=a', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2), ('q', 1, 'q/tenant=a', 3), ('q', 1, 'q/tenant=a', 4), ('q', 1, 'q/tenant=a', 5);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+--> 4
+--> 5
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q/tenant=a', 3, 1, NULL, 'too large') RETURNING 1;
+--> 1
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('q/tenant=a', 4, 1, '7') RETURNING 1;
+--> 1
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 5, 1, '50') RETURNING 1;
+--> 1
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 3, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 4, 1);
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q/tenant=a', 5);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|20|NULL
+--> 3|q/tenant=a|NULL|too large
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'other' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 9 ORDER BY job_id;
+--> (no rows)
+
+-- [child-results] results can be read while the parent is running, dead or recorded
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|20|NULL
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|20|NULL
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('q', 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 2);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|20|NULL
+
+-- [child-results] a discarded parent has no results
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
+INSERT INTO alkstore_discard(queue, job_id) VALUES ('q', 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+SELECT result FROM alkstore_status WHERE queue = 'q/tenant=a' AND job_id = 2;
+--> 20
+
+-- [child-results] a job that became a child after it set its result is listed
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|20|NULL
+
+-- [child-results] a revived child is listed with its last result
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('q/tenant=a', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 2, '21') RETURNING 1;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 2);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> 2|q/tenant=a|21|NULL
+
+-- [child-results] grandchildren are not listed
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 3
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 2, 'q/tenant=a', 3);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 3, 1, '30') RETURNING 1;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 3, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 2 ORDER BY job_id;
+--> 3|q/tenant=a|30|NULL
+
+-- [child-results] a result is pruned even if the parent has not run
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('q', 1, 'q/tenant=a', 2);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
+UPDATE test_clock SET now = now + 101;
+INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
+SELECT pruned FROM alkstore_swept;
+--> 2
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+--> (no rows)
+SELECT succeeded FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
+--> 1
