@@ -411,14 +411,11 @@ HISTORY = {
         ("(id, outcome) VALUES (NEW.id, 'lapsed');", "(id, outcome) VALUES (NULL, 'lapsed');"),
     ),
     "a cancelled job's record has no payload": (
-        ("outcome IN ('done', 'cancelled')", "outcome IN ('done')"),
-        ("outcome IN ('done', 'cancelled')", "outcome IN ('done')"),
+        ("attempts.outcome IN ('done', 'cancelled')", "attempts.outcome IN ('done')"),
+        ("NEW.outcome IN ('done', 'cancelled')", "NEW.outcome IN ('done')"),
     ),
     "history is kept a second too long": (
-        (
-            ":= moment + make_interval(secs => keep_s)",
-            ":= moment + make_interval(secs => keep_s + 1)",
-        ),
+        ("kept_until, j.queue,", "kept_until + interval '1 s', j.queue,"),
         ("c.now + s.history_s,", "c.now + s.history_s + 1,"),
     ),
     "a dead notice causes another notice": (
@@ -459,9 +456,8 @@ CHILDREN = {
     "a cancelled child counts as acked": (
         ("WHEN attempt IS NULL THEN 'cancelled'", "WHEN attempt IS NULL THEN 'done'"),
         (
-            "'cancelled');\n"
-            "  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');",
-            "'cancelled');",
+            "0));\n  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');",
+            "0));",
         ),
     ),
     "the rows of children outlive their parent": (
@@ -517,7 +513,7 @@ TENANTS = {
     ),
     "a sweep leaves out the dead jobs of tenants": (
         ("(TABLE dead LIMIT size) UNION ALL ", ""),
-        ("prune_at IS NOT NULL AND queue > w.upcoming", "prune_at IS NOT NULL AND queue < ''"),
+        ("dead_job_prune\n              WHERE", "dead_job_prune WHERE queue < '' AND"),
     ),
     "a sweep deletes an inherited rate that delays a job": (
         ("(l.rate IS NULL OR l.next_tick <=", "(true OR l.next_tick <="),
@@ -553,5 +549,25 @@ ERASURE = {
     "a purge keeps the records of exactly that age": (
         ("h.ended_at <= cutoff", "h.ended_at < cutoff"),
         ("older_than_s = 0 OR ended_at <=", "older_than_s = 0 OR ended_at <"),
+    ),
+}
+
+# Bugs that only the steps in STATUS_WEIGHTS expose, in the same form.
+STATUS = {
+    "a result is visible before the ack": (
+        ("CASE WHEN f.state = 'succeeded' THEN s.result END", "s.result"),
+        (" AND r.state IS NOT NULL) AS result,", ") AS result,"),
+    ),
+    "an ack publishes the result of an earlier attempt": (
+        (" AND last.attempt = last.result_attempt", ""),
+        ("OR result_attempt <> (", "OR result_attempt > ("),
+    ),
+    "a cancelled pending job is unknown": (
+        ("(j.claim_expires_at >= moment) IS NOT TRUE", "j.claim_expires_at < moment"),
+        (" OR NEW.is_needed", ""),
+    ),
+    "a child's result is not linked to its parent": (
+        ("THEN parent END", "THEN -parent END"),
+        ("iif(result IS NULL AND result_error IS NULL,", "iif(1,"),
     ),
 }

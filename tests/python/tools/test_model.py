@@ -289,6 +289,7 @@ MUTATIONS = {
         (faults.TENANTS, TENANT_WEIGHTS),
         (faults.SHARED_LIMITS, SHARED_LIMIT_WEIGHTS),
         (faults.ERASURE, ERASURE_WEIGHTS),
+        (faults.STATUS, STATUS_WEIGHTS),
     )
     for name, mutations in group.items()
 }

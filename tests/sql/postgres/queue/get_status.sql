@@ -1,6 +1,6 @@
 -- The status of one job. Where PostgreSQL returns the state unknown, SQLite returns no row.
 BEGIN;
-SELECT plan(14);
+SELECT plan(15);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -79,6 +79,17 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1')
 SELECT alkstore.ack('q', 1, 3);
 SELECT pg_temp.expect($$ SELECT state, attempts, error FROM alkstore.get_status('q', 1) $$, 'succeeded|3|second');
 SELECT pg_temp.verdict('[get-status] the latest error is shown through retries, a revive and the ack');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.retry('q', 1, 1, error => 'boom', delay_s => 9);
+SELECT pg_temp.advance(1);
+SELECT alkstore.cancel('q', 1);
+SELECT alkstore.purge_history('q', older_than_s => 1);
+SELECT pg_temp.expect($$ SELECT state, attempts, error FROM alkstore.get_status('q', 1) $$, 'cancelled|1|NULL');
+SELECT pg_temp.verdict('[get-status] an ended job shows no error once that attempt has been purged');
 
 SELECT pg_temp.fresh();
 SELECT pg_temp.expect(

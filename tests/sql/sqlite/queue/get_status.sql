@@ -97,6 +97,19 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 3);
 SELECT state, attempts, error FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
 --> succeeded|3|second
 
+-- [get-status] an ended job shows no error once that attempt has been purged
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'boom', 9);
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1);
+INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('q', 1);
+SELECT state, attempts, error FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
+--> cancelled|1|NULL
+
 -- [get-status] a missing job is unknown
 SELECT state FROM alkstore_status WHERE queue = 'q' AND job_id = 9;
 --> (no rows)
