@@ -563,7 +563,7 @@ STATUS = {
         ("OR result_attempt <> (", "OR result_attempt > ("),
     ),
     "a cancelled pending job is unknown": (
-        ("(j.claim_expires_at >= moment) IS NOT TRUE", "j.claim_expires_at < moment"),
+        ("(j.claim_expires_at >= moment) IS NOT TRUE", "false"),
         (" OR NEW.is_needed", ""),
     ),
     "a child's result is not linked to its parent": (

@@ -62,7 +62,7 @@ class MachineBase:
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
         self.uses_settings = False  # The same for history and notices.
         self.uses_children = False  # The same for child_jobs and batches.
-        self.uses_status = False  # The same for get_status.
+        self.uses_status = False  # If true, each step compares get_status.
         self.uses_tenants = False  # If true, steps choose among TENANT_QUEUES too.
         self.generation = 0  # Numbers the instance names in use. A rollback does not lower it.
         self.step_log: list[str] = []

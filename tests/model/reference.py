@@ -803,9 +803,8 @@ class Model(Streams):
         for child in self.children.values():
             if owns(child.queue):
                 child.queue = base_queue(child.queue)
-        deleted += delete_keys(self.history, lambda record: record.job_id in ids)
-        deleted += delete_keys(self.status_records, lambda r: owns(r.queue) or r.job_id in ids)
-        deleted += delete_keys(self.ended_batches, lambda batch: owns(batch.queue))
+        for table in self.record_tables:
+            deleted += delete_keys(table, lambda row: owns(row.queue) or row.job_id in ids)
         deleted += delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
         counted = [*self.own_limits(), *self.paused, *(row[0] for row in self.queue_settings())]
         for settings in (self.limits, self.history_s, self.notice_queues):

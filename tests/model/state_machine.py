@@ -121,6 +121,7 @@ class StateMachine(
     def step(self, rng: Random, weights: dict[str, int] = WEIGHTS) -> None:
         [name] = rng.choices(list(weights), list(weights.values()))
         self.uses_tenants |= "claim_for_tenant" in weights
+        self.uses_status |= "get_status" in weights
         try:
             getattr(self, name)(rng)
             notices = self.map_notices()

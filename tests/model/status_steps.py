@@ -23,7 +23,6 @@ class StatusSteps(ClaimSteps):
     def report(self, call: str, handle: Handle, *values: str | None) -> None:
         queue, id, attempt = handle
         self.log_step(f"{call} of {handle} to {values}")
-        self.uses_status = True
         self.assert_same_outcome(
             lambda: getattr(self.model, call)(*handle, *values),
             lambda driver: driver.settle(call, queue, self.engine_id(driver, id), attempt, *values),

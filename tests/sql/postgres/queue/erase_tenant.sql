@@ -1,6 +1,6 @@
 -- Erasing the tenant a. With n below 100, a call reads 2,000 rows of each table.
 BEGIN;
-SELECT plan(11);
+SELECT plan(12);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -179,6 +179,24 @@ SELECT pg_temp.expect_effect($$ alkstore.erase_tenant('') $$, 'AK001, untouched'
 SELECT pg_temp.expect_effect($$ alkstore.erase_tenant('__alkstore_notices') $$, 'AK001, untouched');
 SELECT pg_temp.expect_effect($$ alkstore.erase_tenant('a', n => 0) $$, 'AK003, untouched');
 SELECT pg_temp.verdict('[erase-tenant] invalid arguments are rejected');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('notices', keep_s => 100);
+SELECT alkstore.set_dead_notice('q', 'notices');
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '1');
+SELECT alkstore.fail('q/tenant=a', 1, 1);
+SELECT alkstore.enqueue('q', '0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '3');
+SELECT alkstore.add_children('notices', 2, 'q', ARRAY[3]);
+SELECT alkstore.ack('q', 3, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('notices', 'w', 9) $$, '2');
+SELECT alkstore.ack('notices', 2, 1);
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a', n => 1) $$, '1');
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a', n => 1) $$, '1');
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a', n => 1) $$, '1');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.batches $$, '0');
+SELECT pg_temp.verdict('[erase-tenant] the ended batch of a notice is deleted, even one row at a time');
 
 SELECT * FROM finish();
 ROLLBACK;

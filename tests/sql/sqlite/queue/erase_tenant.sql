@@ -254,3 +254,34 @@ INSERT INTO alkstore_erase_tenant(tenant) VALUES ('__alkstore_notices');
 --! AK001 invalid_name
 INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 0);
 --! AK003 invalid_option
+
+-- [erase-tenant] the ended batch of a notice is deleted, even one row at a time
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('notices', 100);
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'notices');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q/tenant=a', 1, 1);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 3
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('notices', 2, 'q', 3);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 3, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('notices', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('notices', 2, 1);
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 1);
+SELECT deleted FROM alkstore_deleted;
+--> 1
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 1);
+SELECT deleted FROM alkstore_deleted;
+--> 1
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 1);
+SELECT deleted FROM alkstore_deleted;
+--> 1
+SELECT count(*) FROM alkstore_batches;
+--> 0
