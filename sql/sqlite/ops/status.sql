@@ -12,8 +12,8 @@
 -- - `result`, `result_error`: the values that the acked attempt gave to `alkstore_set_result`.
 -- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: the job's row in `alkstore_batches`, or NULL.
 --
--- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite scans any table
--- that was almost empty at the last `ANALYZE`.
+-- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all jobs,
+-- for example if the tables were almost empty at the last `ANALYZE`.
 --
 -- Example:
 --   SELECT state, progress, result, error FROM alkstore_status WHERE job_id = 1;
