@@ -68,7 +68,6 @@ END;
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 --
 -- Example:
---   INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('emails', 86400);
 --   INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
 CREATE VIEW IF NOT EXISTS alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 

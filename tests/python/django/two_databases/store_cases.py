@@ -164,6 +164,7 @@ class Flush(TransactionTestCase):
         dead_id = queue.enqueue("dead")
         queue.claim_one("w").fail("no")
         assert len(queue.get_history(dead_id)) == 1
+        assert queue.cancel(queue.enqueue("leaves a status record"))
         job_id = queue.enqueue("x" * 5000, unique_key="u", serial_key="s")
         queue.enqueue("blocked", serial_key="s")
         if connection.vendor == "sqlite":
