@@ -122,6 +122,14 @@ class MixedMachine(StateMachine):
     def revive(self, rng: Random) -> None:
         self.revive_or_discard(rng, "revive")
 
+    def claim(self, rng: Random, queue: str | None = None) -> None:
+        """Let running parents report progress, because they rarely run until a later step."""
+        super().claim(rng, queue)
+        for handle in self.valid_claims():
+            if self.model.live[handle[1]].is_parent:
+                self.report("set_progress", handle, "1")
+                self.features[handle[1]].add("report")
+
     def change_dead_job(self, call: str, queue: str, id: int) -> None:
         dead = set(self.model.dead)
         super().change_dead_job(call, queue, id)
