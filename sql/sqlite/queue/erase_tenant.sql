@@ -91,17 +91,17 @@ BEGIN
   INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
 END;
 
--- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so a status record and
--- the earlier attempts go first. The key is deleted before the job, as in cancel.sql, and after the status record, which its trigger would keep.
+-- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so the other records
+-- go first. The key is deleted before the job, as in cancel.sql, and after the status record, which its trigger would keep.
 CREATE VIEW IF NOT EXISTS __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   INSERT INTO __alkstore_delete_record(status_id, n) SELECT id, NEW.n FROM __alkstore_status WHERE id = NEW.id AND state IS NOT NULL;
+  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
-  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   INSERT INTO __alkstore_count_deleted(records, n)
