@@ -41,10 +41,10 @@ def app(
     discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
     to limit tenants, and to run, pause and resume schedules.
 
-    `payloads=False` hides job payloads, including task names and arguments, and refuses to search
-    them. `links` maps labels to URLs that every page shows in its header, such as
-    `{"Admin": "/admin/"}`. `target` and `schema` are the same as for `alkstore.open`. The dashboard
-    does not connect to the database until it receives a request.
+    `payloads=False` hides progress, results and payloads, including task names and arguments, and
+    refuses to search them. `links` maps labels to URLs that every page shows in its header,
+    such as `{"Admin": "/admin/"}`. `target` and `schema` are the same as for `alkstore.open`. The
+    dashboard does not connect to the database until it receives a request.
     """
     cache = CachedViews(target, schema)
     render = create_renderer(

@@ -52,12 +52,14 @@ SCHEDULE_COMMANDS = [
 WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:-1])]
 STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
+STAYING += [("wait", "q", "1")]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
 ALL = [*NEED_ALKSTORE, ("install",)]
 
 
 # The grant function that gives a role access to each command. grant_operator covers all of them.
 GRANTS = {
+    "wait": "application",
     **dict.fromkeys(
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import pytest
-from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from tests.python.helpers.commands import objects, run
@@ -57,8 +56,7 @@ def test_only_a_router_needs_the_queue_and_the_tenant(command, store, queue):
 def test_an_application_can_enqueue_cancel_and_wait(capsys, roles, pg_url):
     with alkstore.open(pg_url) as store:
         store.queue("q").set_history(3600)
-    url = roles.create()
-    roles.owner.execute("SELECT alkstore.grant_application(%s)", (conninfo_to_dict(url)["user"],))
+    url = roles.create("application")
     [job] = objects(run(capsys, "enqueue", "q", "1", "--json", "--url", url)[1])
     arguments = ("q", str(job["job_id"]), "--url")
     assert run(capsys, "cancel", *arguments, url)[::2] == (0, "")
