@@ -9,12 +9,12 @@
 
     curl localhost:5000/signup --json '{"email": "ada@example.com"}'  # returns a key
     curl localhost:5000/imports --oauth2-bearer KEY --json '["bob@example.com", "eve"]'
-    curl localhost:5000/imports/ID --oauth2-bearer KEY
+    curl localhost:5000/imports/ID --oauth2-bearer KEY  # add ?wait_s=10 to wait for the result
 
     python -m pytest  # set ALKSTORE_TEST_URL=postgresql://localhost/postgres for PostgreSQL
 
-On PostgreSQL, a role other than the owner needs grants. The web server needs `grant_producer`, and
-`grant_worker` to look up jobs. The worker needs `grant_operator`, because it stores the settings.
+On PostgreSQL, a role other than the owner needs grants. The web server needs `grant_application`,
+and `grant_producer` to create batches. The worker needs `grant_operator` to store the settings.
 
 To get webhooks, set WEBHOOK_URL to the address of your receiver. No request can set that address,
 because anyone can sign up and could then make the worker call your internal network.
@@ -28,14 +28,14 @@ import logging
 import os
 import secrets
 from collections.abc import AsyncIterator
-from contextlib import asynccontextmanager
+from contextlib import asynccontextmanager, suppress
 from datetime import timedelta
 from functools import cache
 from types import SimpleNamespace
 from typing import Annotated, Any
 
 import httpx2
-from fastapi import Body, Depends, FastAPI, HTTPException, Path
+from fastapi import Body, Depends, FastAPI, HTTPException, Path, Query
 from fastapi.security import HTTPAuthorizationCredentials, HTTPBearer
 from sqlalchemy import URL, ForeignKey, func, make_url, select
 from sqlalchemy.ext.asyncio import AsyncEngine, AsyncSession, create_async_engine
@@ -131,13 +131,16 @@ async def import_contact(tenant_id: int, email: str) -> None:
             ).aenqueue(tenant_id)
 
 
-@tasks.task(queue="imports")
-async def finish_import(tenant_id: int, total: int) -> None:
+@tasks.task(queue="imports", keep_result=True)
+async def finish_import(tenant_id: int, total: int) -> dict[str, int] | None:
     """Run when every row has been imported or has failed."""
     job = current_job()
     failed = len(await job.children())
-    event = {"import": job.id, "imported": total - failed, "failed": failed}
+    summary = {"imported": total - failed, "failed": failed}
+    await job.set_result(summary)  # instead of returning it, because acontinue_with acks the job
+    event = {"import": job.id, **summary}
     await tasks.acontinue_with([send_webhook.using(tenant=tenant_id).prepare(tenant_id, event)])
+    return None
 
 
 @tasks.task(queue="search")
@@ -218,16 +221,19 @@ async def start_import(
 
 @app.get("/imports/{job_id}")
 async def get_import(
-    tenant_id: TenantId, job_id: Annotated[int, Path(gt=0, lt=2**63)]
+    tenant_id: TenantId,
+    job_id: Annotated[int, Path(gt=0, lt=2**63)],
+    wait_s: Annotated[float, Query(ge=0, le=30)] = 0,
 ) -> dict[str, Any]:
-    task = finish_import.using(tenant=tenant_id)
-    progress = await task.aget_progress(job_id)
-    if job := await task.aget_job(job_id):  # finds no job of another tenant
-        state = "failed" if job.state == "dead" else "running"
-        return {"state": state, "remaining": progress.remaining, "failed": progress.dead}
-    if any(attempt.outcome == "done" for attempt in await task.aget_history(job_id)):
-        return {"state": "done"}
-    raise HTTPException(404)
+    task = finish_import.using(tenant=tenant_id)  # finds no job of another tenant
+    if wait_s:
+        with suppress(TimeoutError):
+            await task.await_job(job_id, timeout_s=wait_s)
+    status = await task.aget_status(job_id)
+    if status.state == "unknown":
+        raise HTTPException(404)
+    remaining = status.batch.remaining if status.batch else 0
+    return {"state": status.state, "remaining": remaining, "result": status.result}
 
 
 if __name__ == "__main__":

@@ -69,10 +69,11 @@ def test_a_signup_that_does_not_commit_sends_no_email(client, monkeypatch):
 def test_an_import_shows_its_progress_and_ends_with_a_webhook(client, receiver, caplog):
     ada = sign_up(client)
     job_id = start_import(client, ada, "bob@example.com", "eve", "kim@example.com")
-    progress = client.get(f"/imports/{job_id}", headers=ada).json()
-    assert progress == {"state": "running", "remaining": 3, "failed": 0}
+    progress = client.get(f"/imports/{job_id}?wait_s=0.01", headers=ada).json()
+    assert progress == {"state": "waiting", "remaining": 3, "result": None}
     run_jobs(client)
-    assert client.get(f"/imports/{job_id}", headers=ada).json() == {"state": "done"}
+    status = client.get(f"/imports/{job_id}", headers=ada).json()
+    assert status == {"state": "succeeded", "remaining": 0, "result": {"imported": 2, "failed": 1}}
     assert receiver.events == [{"tenant": 1, "import": job_id, "imported": 2, "failed": 1}]
     alert = "service.import_contact of tenant 1 is dead: 'eve' is not an email address"
     assert alert in caplog.messages

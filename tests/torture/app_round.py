@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import math
 import time
 from collections.abc import Callable
@@ -106,6 +107,7 @@ class AppRound(FaultInjector):
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],
                 "child_jobs": driver.child_jobs(),
                 "batches": driver.run(f"SELECT job_id, state, {counts} FROM {prefix}batches"),
+                "statuses": statuses(driver, self.engine),
                 "live": [job for job in all_jobs(driver) if job["state"] != "dead"],
             }
 
@@ -184,6 +186,19 @@ def end_other_sessions(driver: Driver) -> None:
 
 def all_jobs(driver: Driver) -> list[dict[str, Any]]:
     return [dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()]
+
+
+def statuses(driver: Driver, engine: str) -> list[tuple[Any, ...]]:
+    """Return the ID, state, progress and result of every job that the round has had."""
+    source = {
+        "postgres": "CROSS JOIN alkstore.get_status(j.queue, j.id)",
+        "sqlite": "LEFT JOIN alkstore_status ON job_id = j.id",
+    }
+    rows = driver.run(
+        "SELECT j.id, coalesce(state, 'unknown'), CAST(progress AS text), CAST(result AS text) "
+        f"FROM (SELECT DISTINCT queue, id FROM changes WHERE kind = 'added') AS j {source[engine]}"
+    )
+    return [(*row[:2], *(json.loads(text or "null") for text in row[2:])) for row in rows]
 
 
 def unfinished_jobs(driver: Driver) -> list[str | None]:

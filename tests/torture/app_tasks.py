@@ -120,6 +120,7 @@ class Run:
         [self.behavior] = rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
         self.seconds = rng.choice((0, 0, 0.01, 0.05, 0.3))
         self.inherit_tenant = rng.random() < 0.5
+        self.setters = [name for name in ("set_progress", "set_result") if rng.random() < 0.4]
         if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
             self.behavior = "continue"
         if (self.process.folder / DRAINING).exists():
@@ -164,24 +165,36 @@ def open_journal() -> Iterator[None]:
     yield
 
 
-@app.task(name="sync", queue="open", visibility_timeout_s=6, backoff_base_s=1)
-def sync_task(token: str) -> None:
+@app.task(name="sync", queue="open", visibility_timeout_s=6, backoff_base_s=1, keep_result=True)
+def sync_task(token: str) -> int | None:
     run = Run(token)
     with run.working(run.job.children()):
+        with run.call("progress") as outcome:
+            outcome["result"] = run.job.progress
+        for setter in run.setters:
+            with run.call(setter) as outcome:
+                outcome["result"] = getattr(run.job, setter)(run.job.attempt)
         time.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
             outcome["result"] = app.continue_with(calls, inherit_tenant=run.inherit_tenant)
+    return run.job.attempt if run.behavior == "succeed" else None
 
 
-@app.task(name="async", queue="paced", visibility_timeout_s=6, backoff_base_s=1)
-async def async_task(token: str) -> None:
+@app.task(name="async", queue="paced", visibility_timeout_s=6, backoff_base_s=1, keep_result=True)
+async def async_task(token: str) -> int | None:
     run = Run(token)
     with run.working(await run.job.children()):
+        with run.call("progress") as outcome:
+            outcome["result"] = await run.job.progress
+        for setter in run.setters:
+            with run.call(setter) as outcome:
+                outcome["result"] = await getattr(run.job, setter)(run.job.attempt)
         await asyncio.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
             outcome["result"] = await app.acontinue_with(calls, inherit_tenant=run.inherit_tenant)
+    return run.job.attempt if run.behavior == "succeed" else None
 
 
 @app.task(name=TICK, queue="slots", schedule="@every 1s", visibility_timeout_s=6, backoff_base_s=1)

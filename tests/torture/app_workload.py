@@ -35,6 +35,7 @@ STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
     "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2, "erase": 1,
+    "follow": 2,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
@@ -238,6 +239,15 @@ class Client(Actor):
             return [p.total, p.remaining, p.succeeded, p.dead, p.cancelled]
 
         self.on_some_job("get_progress", f"job_id IN {self.parents('waiting')}", count)
+
+    def follow(self) -> None:
+        """Read a job's status several times, so that some reads coincide with its end."""
+
+        def read(queue: Any, id: int) -> list[Any]:
+            statuses = [queue.get_status(id, tx=self.tx) for _ in range(10)]
+            return [(status.state, status.progress, status.result) for status in statuses]
+
+        self.on_some_job("get_status", self.rng.choice(("state = 'processing'", "TRUE")), read)
 
     def parents(self, state: str) -> str:
         return f"(SELECT job_id FROM {self.prefix}batches WHERE state = '{state}')"

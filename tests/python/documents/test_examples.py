@@ -131,10 +131,11 @@ def test_the_service_runs_with_a_real_worker(
         client.headers["Authorization"] = f"Bearer {key}"
         emails = ["bob@example.com", "eve", "kim@example.com"]
         job_id = client.post("/imports", json=emails).json()["id"]
+        result = until(lambda: client.get(f"/imports/{job_id}?wait_s=10").json()["result"])
+        assert result == {"imported": 2, "failed": 1}
         assert until(lambda: webhooks) == [
             {"tenant": 1, "import": job_id, "imported": 2, "failed": 1}
         ]
-        assert client.get(f"/imports/{job_id}").json() == {"state": "done"}
         limit = store.queue("webhooks").get_limit(per_tenant=True)
         assert (limit.concurrency, limit.rate) == (2, 5)
         until(lambda: store.trigger_schedule("service:service.report"))

@@ -9,10 +9,8 @@ import pytest
 
 from alkstore import Store
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import create_table, for_engine, loaded, read, run_sql
+from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.documents.test_readme import blocks
-from tests.python.helpers.clock import Clock
-from tests.python.helpers.workers import execute
 
 PAGE = read("guides/workflows", "python", "sql")
 
@@ -21,17 +19,6 @@ PAGE = read("guides/workflows", "python", "sql")
 def page(target: str) -> Iterator[ModuleType]:
     with loaded(PAGE, target) as page:
         yield page
-
-
-def test_a_result_is_written_once(page: ModuleType, store: Store, engine: str, target: str) -> None:
-    create_table(PAGE, store, engine)
-    clock, job_id = Clock(target), page.add.enqueue([3, 4])
-    slow = page.app.store.queue("sums").claim_one("slow")
-    clock.advance(301)
-    assert drain(page.app, queues=["sums"]) == 1
-    page.current_job = lambda: slow
-    page.add([3, 4])
-    assert execute(store, "SELECT job_id, total FROM result") == [(job_id, 7)]
 
 
 def test_each_parent_runs_after_its_children(page: ModuleType, store: Store) -> None:

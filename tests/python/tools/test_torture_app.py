@@ -39,7 +39,7 @@ class Script:
         self.now = 100
         self.calls: list[Call] = []
         self.jobs: dict[int, Change] = {}
-        names = ("changes", "records", "dead", "child_jobs", "batches", "thread_errors")
+        names = ("changes", "records", "dead", "child_jobs", "batches", "statuses", "thread_errors")
         self.final: dict[str, list[Any]] = {name: [] for name in names}
 
     def call(self, name: str, result: Any = True, **arguments: Any) -> Call:
@@ -435,6 +435,46 @@ def test_notices_do_not_count_toward_a_limit(script: Script) -> None:
         script.claim(id)
     for id in (1, 2):
         script.log("removed", id)
+    assert script.findings() == []
+
+
+# -- Status
+
+
+@pytest.mark.parametrize(
+    ("status", "finding"),
+    [
+        (["succeeded", None, 2], None),
+        (["running", None, None], None),
+        (["succeeded", None, 1], "was succeeded with the result 1 instead of 2"),
+        (["succeeded", None, None], "was succeeded with the result None instead of 2"),
+        (["running", None, 2], "was running with the result 2 instead of None"),
+        (["running", 1, None], "was running with the progress 1"),
+        (["unknown", None, None], "is done, but its status was unknown"),
+        (["dead", None, None], "is done, but its status was dead"),
+    ],
+)
+def test_a_status_must_match_the_job(script: Script, status: Any, finding: str | None) -> None:
+    script.enqueue("a")
+    script.call("set_result", id=1, attempt=1)
+    script.retry(1)
+    script.complete(1)
+    script.call("get_status", [status], id=1)
+    assert script.findings() == ([f"job 1 (a) {finding}"] if finding else [])
+
+
+def test_only_confirmed_progress_must_be_kept(script: Script) -> None:
+    script.enqueue("a")
+    stored = script.call("set_progress", id=1, attempt=1)
+    script.retry(1)
+    script.call("progress", None, id=1, attempt=2)
+    script.complete(1)
+    script.final["statuses"].append([1, "succeeded", None, 2])
+    assert script.findings() == [
+        "job 1 (a) was succeeded with the progress None",
+        "attempt 2 of job 1 (a) read the progress None",
+    ]
+    lose_reply(stored)
     assert script.findings() == []
 
 
