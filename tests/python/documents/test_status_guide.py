@@ -1,0 +1,58 @@
+"""The examples of docs/guides/status.md do what the page says."""
+
+from __future__ import annotations
+
+from contextlib import closing
+from decimal import Decimal
+
+from alkstore import Retry, Store
+from alkstore.cli.main import main
+from alkstore.tasks import App
+from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
+from tests.python.documents.test_readme import blocks, run_python
+
+PAGE = read("guides/status", "python", "sql")
+
+
+def test_an_export_resumes_from_its_checkpoint(target: str) -> None:
+    numbers = []
+
+    def export_page(number: int) -> None:
+        numbers.append(number)
+        if len(numbers) == 3:
+            raise Retry("the disk is full", 0)
+
+    with loaded(PAGE, target) as page:
+        page.export_page = export_page
+        page.app.worker(burst=True).run()
+    assert numbers == [0, 1, 2, 2, 3, 4]
+
+
+def test_each_role_needs_only_the_grants_in_the_table(pg_url: str) -> None:
+    for queue in ("sums", "exports"):
+        with granted("grant_operator", pg_url) as url:
+            assert main(["history", queue, "--keep", "1d", "--url", url]) == 0
+    with (
+        loaded(PAGE.replace("grant_operator", ""), pg_url) as page,
+        granted("grant_application", pg_url) as url,
+        closing(App(url)) as web,
+    ):
+
+        @web.task(name=page.add.name, queue="sums", keep_result=True)
+        def add(prices: list[Decimal]) -> Decimal:
+            raise NotImplementedError
+
+        run_python(blocks(PAGE, "python")[1], url, {"add": add, "job_id": page.job_id})
+        job_id = add.enqueue([])
+        assert add.cancel(job_id)
+        assert add.get_status(job_id).state == "cancelled"
+
+
+def test_sql_stores_and_reads_a_result(store: Store, engine: str, target: str) -> None:
+    assert main(["history", "sums", "--keep", "1d", "--url", target]) == 0
+    store.queue("sums").enqueue({})
+    assert store.queue("sums").claim_one("a test").id == 1
+    work, query = (for_engine(engine, block) for block in blocks(PAGE, "sql"))
+    assert run_sql("grant_worker", target, work) == ["1" if engine == "sqlite" else "t"] * 3
+    assert run_sql("grant_application", target, query) == [query.partition("-- ")[2].strip()]
+    assert run_sql("grant_worker", target, work) == ([] if engine == "sqlite" else ["f"] * 3)
