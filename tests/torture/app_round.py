@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -111,7 +112,14 @@ class AppRound(FaultInjector):
                 "live": [job for job in all_jobs(driver) if job["state"] != "dead"],
             }
 
-        return self.query(read_tables) | {"thread_errors": self.thread_errors()}
+        tables = self.query(read_tables)
+        return tables | {"thread_errors": self.thread_errors(), "unstored": self.unstored_results()}
+
+    def unstored_results(self) -> list[int]:
+        """Return the jobs whose worker logged that it gave up on the result, as in a long outage."""
+        logs = b"".join(log.read_bytes() for log in self.folder.glob("*.log"))
+        ids = re.findall(rb"\(job (\d+), attempt \d+\): the result cannot be stored", logs)
+        return [int(id) for id in ids]
 
     # -- Faults
 
