@@ -132,7 +132,7 @@ async def import_contact(tenant_id: int, email: str) -> None:
 
 
 @tasks.task(queue="imports", keep_result=True)
-async def finish_import(tenant_id: int, total: int) -> dict[str, int] | None:
+async def finish_import(tenant_id: int, total: int) -> None:
     """Run when every row has been imported or has failed."""
     job = current_job()
     failed = len(await job.children())
@@ -140,7 +140,6 @@ async def finish_import(tenant_id: int, total: int) -> dict[str, int] | None:
     await job.set_result(summary)  # instead of returning it, because acontinue_with acks the job
     event = {"import": job.id, **summary}
     await tasks.acontinue_with([send_webhook.using(tenant=tenant_id).prepare(tenant_id, event)])
-    return None
 
 
 @tasks.task(queue="search")
