@@ -116,7 +116,7 @@ class AppRound(FaultInjector):
         return tables | {"thread_errors": self.thread_errors(), "unstored": self.unstored_results()}
 
     def unstored_results(self) -> list[int]:
-        """Return the jobs whose worker logged that it gave up on the result, as in a long outage."""
+        """Return the jobs whose worker logged that it gave up on the result, as in an outage."""
         logs = b"".join(log.read_bytes() for log in self.folder.glob("*.log"))
         ids = re.findall(rb"\(job (\d+), attempt \d+\): the result cannot be stored", logs)
         return [int(id) for id in ids]

@@ -62,7 +62,7 @@ def acked_result(job: Job) -> int | None:
 
 
 def checkpoints(job: Job, attempt: float) -> set[int | None]:
-    """Return the values that the progress can have once the attempts before `attempt` have ended."""
+    """Return the possible progress values once the attempts before `attempt` have ended."""
     replies = {call.arguments["attempt"]: call.result for call in job.named("set_progress")}
     latest = max((n for n, reply in replies.items() if reply and n < attempt), default=0)
     later = (n for n, reply in replies.items() if reply is not False and n > latest)
