@@ -267,6 +267,8 @@ def test_each_command_needs_its_documented_grant(
     error = failure(capsys, *command, "--url", roles.create("stranger"))
     assert re.search(rf": permission denied for schema alkstore{hint}", error)
     also = "scheduler" if command[0] in ("schedules", "locks") else None
+    if command in (("enqueue", "q", "1"), ("cancel", "q", "1")):
+        also = "application"
     for kind in KINDS:
         url = roles.create(kind)
         if kind in (GRANTS[command[0]], "operator", also):
