@@ -10,7 +10,17 @@ from functools import partial
 from importlib import import_module
 from pathlib import Path
 from types import FrameType
-from typing import TYPE_CHECKING, Any, ParamSpec, Protocol, TypedDict, TypeVar, Unpack, overload
+from typing import (
+    TYPE_CHECKING,
+    Any,
+    ParamSpec,
+    Protocol,
+    TypedDict,
+    TypeVar,
+    Unpack,
+    cast,
+    overload,
+)
 from uuid import UUID
 
 from ..calls.arguments import Duration, at_least, public_name, seconds, short_repr, sized_name
@@ -39,7 +49,7 @@ from .batches import PreparedCall, Tree
 from .continuation import Continuation
 from .database import Database
 from .middleware import Middleware, lifespan_function, validate_middleware
-from .task import Definition, Task, queue_finder
+from .task import Definition, SyncOrAsyncTx, Task, queue_finder
 
 # A producer does not load the worker, so the methods that need it import it when they are called.
 if TYPE_CHECKING:
@@ -217,10 +227,12 @@ class App:
         """
         return self._database.store(tx).erase_tenant(tenant, tx=tx)
 
-    async def aerase_tenant(self, tenant: str | int | UUID, *, tx: AsyncTx | None = None) -> int:
+    async def aerase_tenant(
+        self, tenant: str | int | UUID, *, tx: SyncOrAsyncTx | None = None
+    ) -> int:
         """The async version of `App.erase_tenant()`."""
         store = await self._database.async_store(tx)
-        return await store.erase_tenant(tenant, tx=tx)
+        return await store.erase_tenant(tenant, tx=cast("AsyncTx | None", tx))
 
     def limit(
         self,

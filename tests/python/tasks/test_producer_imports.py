@@ -62,7 +62,9 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     assert done.returncode == 0, done.stderr
     prefixes = ("alkstore.worker", "alkstore.runner.", "alkstore.tasks.execution")
     optional = {f"alkstore.runner.{name}" for name in ("atomic", "results", "waiting")}
-    assert sorted(name for name in {*done.stdout.split()} - optional if name.startswith(prefixes)) == [
+    assert sorted(
+        name for name in {*done.stdout.split()} - optional if name.startswith(prefixes)
+    ) == [
         "alkstore.runner.attempts",
         "alkstore.runner.calendars",
         "alkstore.runner.cron_syntax",
