@@ -182,6 +182,8 @@ class Calls(Protocol):
     ) -> Call[int]: ...
     def get_job(self, queue: str, job_id: int) -> Call[list[Any] | None]: ...
     def get_history(self, queue: str, job_id: int) -> Call[list[list[Any]]]: ...
+    def get_statuses(self, jobs: Sequence[tuple[str | None, int]]) -> Call[list[Any]]: ...
+    def child_results(self, queue: str, job_id: int) -> Call[list[Any]]: ...
     def is_notice(self, queue: str, job_id: int) -> Call[bool]: ...
     def dead_jobs(self, queue: str, n: int) -> Call[list[list[Any]]]: ...
     def enqueued(self, queue: str, prefix: str | None) -> Call[Rows]:
@@ -193,14 +195,6 @@ class Calls(Protocol):
     def enqueue_tree(self, jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
         """Like `enqueue_each`, and make each job a child of the earlier job at its position in
         `parents`. This is one statement on PostgreSQL, and needs a transaction on SQLite.
-        """
-
-    def atomically(
-        self, script: Callable[[], Script[T]], is_one_statement: bool = False
-    ) -> Call[T]:
-        """Run a script in a `tx` so that it cannot commit in part, even in autocommit mode.
-
-        PostgreSQL refuses that mode, unless the script writes with only one statement there.
         """
 
     def parent_id(self, job_id: int) -> Call[int | None]:
@@ -227,8 +221,8 @@ class Calls(Protocol):
     def next_due(self, queue: str) -> Call[int | None]:
         """Return the Unix time at which a claim will next find a job, or None."""
 
-    def limits(self, queue: str, view: str = "limits") -> Call[Rows]:
-        """Return a (concurrency, rate, per_s) row if the queue has a limit in this view."""
+    def queue_rows(self, view: str, columns: Sequence[str], queue: str) -> Call[Rows]:
+        """Return the queue's row of a view such as `limits`, if it has one."""
 
     def queue_settings(self) -> Call[Rows]:
         """Return a (queue, history_s, notice_queue) row for each queue that has a setting."""
@@ -252,21 +246,6 @@ class Calls(Protocol):
 
     def trigger(self, call_name: str, **arguments: int | str | None) -> Call[Rows]:
         """Describe `trigger_schedule` or `trigger_run`, whose row is as in `fire_schedules`."""
-
-    def stored_schedules(
-        self,
-        name: str | None = None,
-        payload_prefix: str | None = None,
-        runs_below: int | None = None,
-        n: int | None = None,
-        after: str | None = None,
-    ) -> Call[Rows]:
-        """Return the database's time with each schedule, or with NULLs if there are no schedules.
-
-        The other columns are name, spec, queue, payload, next_run_at, whether `schedule` wrote it,
-        runs_ahead, planned_until and paused. `runs_below` selects the calendars with fewer runs
-        ahead. The rows are sorted by name, and `after` and `n` select a page.
-        """
 
     def publish(self, stream: str, payload: str) -> Call[None]: ...
     def publish_batch(self, stream: str, payloads: Iterable[Any]) -> Call[None]: ...

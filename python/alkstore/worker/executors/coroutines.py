@@ -297,7 +297,7 @@ class CoroutineExecutor(InProcessExecutor):
         timer = self._timers[claimed]
         if (left_s := limit_s - self.run_s(claimed)) > 0:
             timer.handle = self._loop.call_later(left_s, self._on_timer, claimed, limit_s)
-        else:
+        elif claimed.job._is_timed:
             claimed.job._time_out(claimed.job._timeout or timeout_error(limit_s))
             self._tasks[claimed].cancel()
 
@@ -363,7 +363,7 @@ class _AsyncAdapter:
 
     def _execute_in_turn(self, engine: Engine, call: Call[Any]) -> Any:
         with self._turns:
-            return engine.execute(call)
+            return call(engine.execute)
 
 
 # The job whose handler, subtask or callback is running, and the threads of its worker.
