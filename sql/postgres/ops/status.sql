@@ -37,10 +37,10 @@ BEGIN
   -- an index that starts with the queue. The queues are compared because an ID can repeat (core/sequences.sql).
   SELECT
     get_status.job_id, f.queue, f.state, f.attempts, f.created_at, f.run_at, f.started_at, f.ended_at,
-    CASE WHEN f.rank <= 2 THEN f.error ELSE coalesce(f.error, (
+    CASE WHEN f.rank <= 2 THEN f.error ELSE (
       SELECT a.error FROM alkstore._attempt a
       WHERE a.job_id = get_status.job_id AND a.error IS NOT NULL AND a.queue IS NOT DISTINCT FROM f.queue
-      ORDER BY a.attempt DESC LIMIT 1)) END,
+      ORDER BY a.attempt DESC LIMIT 1) END,
     s.progress, CASE WHEN f.state = 'succeeded' THEN s.result END, CASE WHEN f.state = 'succeeded' THEN s.result_error END,
     b.state, b.total, b.remaining, b.succeeded, b.dead, b.cancelled
   INTO status
@@ -53,7 +53,7 @@ BEGIN
       SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error
       FROM alkstore._dead_job d WHERE d.id = get_status.job_id
       UNION ALL
-      SELECT 3, k.queue, k.state, k.attempt, k.created_at, k.run_at, k.started_at, k.ended_at, k.error
+      SELECT 3, k.queue, k.state, k.attempt, k.created_at, k.run_at, k.started_at, k.ended_at, NULL::text
       FROM alkstore._status k WHERE k.job_id = get_status.job_id
       UNION ALL
       (SELECT 4, a.queue, CASE a.outcome WHEN 'done' THEN 'succeeded' WHEN 'cancelled' THEN 'cancelled' END, a.attempt,

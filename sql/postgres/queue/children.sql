@@ -303,6 +303,8 @@ DECLARE
   wanted bigint[];
   parents bigint[];
   watchers bigint[];
+  first_id bigint := job_ids[1];
+  last_id bigint := job_ids[cardinality(job_ids)];
   children bigint[];
   statuses bigint[];
   queues text[] := '{}'::text[];
@@ -326,17 +328,23 @@ BEGIN
       RETURNING c.parent_id, c.watched
     )
     SELECT array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
+  ELSIF first_id = last_id THEN
+    -- The ack of one ordinary child needs only this statement.
+    DELETE FROM alkstore._child c
+    WHERE c.job_id = first_id AND c.outcome NOT IN ('dead', 'cancelled') AND NOT c.watched
+      AND (SELECT true FROM alkstore._batch b WHERE b.job_id = first_id) IS NULL
+      AND (SELECT true FROM alkstore._status s WHERE s.job_id = first_id) IS NULL;
+    IF FOUND THEN
+      RETURN;
+    END IF;
   END IF;
-  -- These children were acked, or their parent is gone. The two lookups cost less here than as statements of their own.
+  -- These children were acked, or their parent is gone.
   WITH ended AS (
     DELETE FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')
     RETURNING c.job_id, c.parent_id, c.watched
   )
-  SELECT watchers || ARRAY(SELECT e.parent_id FROM ended e WHERE e.watched), ARRAY(SELECT ARRAY[e.job_id, e.parent_id] FROM ended e),
-    ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids)),
-    ARRAY(SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (job_ids))
-  INTO watchers, children, parents, statuses;
-  IF cardinality(watchers) > 0 THEN
+  SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched), array_agg(ARRAY[e.job_id, e.parent_id]) INTO watchers, children FROM ended e;
+  IF watchers IS NOT NULL THEN
     WITH readied AS (
       UPDATE alkstore._job j SET ready = true, due_at = '-infinity'
       WHERE j.id = ANY (watchers) AND j.ready IS NULL AND (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = j.id) IS NULL
@@ -347,15 +355,27 @@ BEGIN
   FOREACH name IN ARRAY queues LOOP
     name := alkstore._wake(name);
   END LOOP;
-  IF ending <> 'dead' THEN
-    IF cardinality(statuses) > 0 THEN
-      PERFORM alkstore._end_statuses(statuses, children);
+  IF ending = 'dead' THEN
+    RETURN;
+  ELSIF last_id - first_id BETWEEN 1 AND 10000 AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids) THEN
+    -- Most jobs are in neither table. Two range scans show that faster than two lookups for each job.
+    PERFORM 1 FROM alkstore._batch b WHERE b.job_id BETWEEN first_id AND last_id
+    UNION ALL SELECT 1 FROM alkstore._status s WHERE s.job_id BETWEEN first_id AND last_id
+    LIMIT 1;
+    IF NOT FOUND THEN
+      RETURN;
     END IF;
-    IF parents <> '{}' THEN
-      IF alkstore._has_settings() THEN
-        PERFORM alkstore._record_batches(parents, ending);
-      END IF;
-      PERFORM alkstore._forget_children(parents);
+  END IF;
+  SELECT ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids)),
+    ARRAY(SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (job_ids))
+  INTO parents, statuses;
+  IF statuses <> '{}' THEN
+    PERFORM alkstore._end_statuses(statuses, children);
+  END IF;
+  IF parents <> '{}' THEN
+    IF alkstore._has_settings() THEN
+      PERFORM alkstore._record_batches(parents, ending);
     END IF;
+    PERFORM alkstore._forget_children(parents);
   END IF;
 END $$;

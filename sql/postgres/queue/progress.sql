@@ -13,13 +13,12 @@ CREATE TABLE IF NOT EXISTS alkstore._status (
   created_at   timestamptz NOT NULL,
   queue        text COLLATE "C" NOT NULL,
   attempt      bigint,  -- the attempt that set the result; in a kept row, the last attempt
-  state        text COLLATE "C",  -- succeeded or cancelled; this and the next six are NULL until the row is kept
+  state        text COLLATE "C",  -- succeeded or cancelled; this and the next five are NULL until the row is kept
   run_at       timestamptz,
   started_at   timestamptz,
   ended_at     timestamptz,
   prune_at     timestamptz,
   parent_id    bigint,  -- set for an acked child that has a result or a result_error
-  error        text COLLATE "C",  -- the retry_error of a job that was cancelled without a valid claim
   progress     json,
   result       json,
   result_error text COLLATE "C"
@@ -161,12 +160,12 @@ DECLARE
   kept_until timestamptz := moment + make_interval(secs => keep_s);
 BEGIN
   PERFORM alkstore._record_attempts(job_ids, 'cancelled', NULL, moment, moment, keep_s);
-  INSERT INTO alkstore._status AS s (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at, error)
-  SELECT j.id, j.created_at, j.queue, j.attempts, 'cancelled', j.run_at, j.claimed_at, moment, kept_until, j.retry_error
+  INSERT INTO alkstore._status AS s (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at)
+  SELECT j.id, j.created_at, j.queue, j.attempts, 'cancelled', j.run_at, j.claimed_at, moment, kept_until
   FROM alkstore._job j WHERE j.id = ANY (job_ids) AND (j.claim_expires_at >= moment) IS NOT TRUE
   ON CONFLICT ON CONSTRAINT _status_pkey DO UPDATE SET
     attempt = excluded.attempt, state = excluded.state, run_at = excluded.run_at, started_at = excluded.started_at,
-    ended_at = excluded.ended_at, prune_at = excluded.prune_at, error = excluded.error, result = NULL, result_error = NULL
+    ended_at = excluded.ended_at, prune_at = excluded.prune_at, result = NULL, result_error = NULL
   WHERE s.state IS NULL AND s.queue = excluded.queue;
 END $$;
 

@@ -24,15 +24,18 @@ BEGIN
   -- Attempt numbers must not be reused, so `attempts` is kept. Setting `released` to the same value restores all max_attempts.
   INSERT INTO alkstore._job (
     id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
-    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, notice, tracked)
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at, serial_key, notice)
   SELECT
     r.id, r.queue, r.payload, r.priority, r.attempts, r.attempts, r.max_attempts, r.visibility_timeout_s,
-    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key, r.notice,
-    (SELECT true FROM alkstore._status s WHERE s.job_id = revive.job_id)
+    r.backoff_base_s, r.dead_letter_retention_s, r.created_at, moment, r.last_error, true, '-infinity', r.serial_key, r.notice
   FROM risen r
   RETURNING _job.serial_key, _job.attempts INTO key, claims;
   IF NOT FOUND THEN
     RETURN false;
+  END IF;
+  PERFORM FROM alkstore._status s WHERE s.job_id = revive.job_id;
+  IF FOUND THEN
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revive.job_id;
   END IF;
   PERFORM alkstore._rejoin_batches(job_id, claims);
   IF key IS NOT NULL THEN

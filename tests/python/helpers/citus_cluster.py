@@ -53,7 +53,9 @@ class Cluster:
                 # One role is granted before the move, and the others after it.
                 connection.execute(f"SELECT {site.schema}.grant_viewer('{self.prefix}_viewer')")
                 connection.execute((sql / "postgres/citus.sql").read_bytes())
-                for kind in sorted(set(KINDS) - {"viewer"}):
+                is_old = version and [int(part) for part in version.split(".")] < [0, 14]
+                skipped = {"viewer", "application"} if is_old else {"viewer"}
+                for kind in sorted(set(KINDS) - skipped):
                     connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
             yield site
         finally:

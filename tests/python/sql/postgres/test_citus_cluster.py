@@ -232,8 +232,9 @@ def test_progress_and_results_work_after_an_upgrade_from_0_13_0(cluster):
             ("waiting", None, None, None),
             ("unknown", None, None, None),
         ]
+        run(f"alkstore.ack(queue, job_id, attempt) FROM alkstore.claim({child}, 'w')")
         assert run("job_id, result FROM alkstore.get_child_results('q', 1)", "worker") == [(2, 2)]
-        assert run("* FROM alkstore.cancel_batch('q', 1)") == [(2, True)]
+        assert run("* FROM alkstore.cancel_batch('q', 1)") == [(1, True)]
         assert run("* FROM alkstore.erase_tenant('t')") == [(7, True)]
         assert run("* FROM alkstore.purge_history('q', 0)") == [(2, True)]
         assert site.sql("TABLE alkstore._status") == []
