@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
+import json
 import math
+import re
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -106,10 +108,18 @@ class AppRound(FaultInjector):
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],
                 "child_jobs": driver.child_jobs(),
                 "batches": driver.run(f"SELECT job_id, state, {counts} FROM {prefix}batches"),
+                "statuses": statuses(driver, self.engine),
                 "live": [job for job in all_jobs(driver) if job["state"] != "dead"],
             }
 
-        return self.query(read_tables) | {"thread_errors": self.thread_errors()}
+        tables = self.query(read_tables)
+        return tables | {"thread_errors": self.thread_errors(), "unstored": self.unstored_results()}
+
+    def unstored_results(self) -> list[int]:
+        """Return the jobs whose worker logged that it gave up on the result, as in an outage."""
+        logs = b"".join(log.read_bytes() for log in self.folder.glob("*.log"))
+        ids = re.findall(rb"\(job (\d+), attempt \d+\): the result cannot be stored", logs)
+        return [int(id) for id in ids]
 
     # -- Faults
 
@@ -184,6 +194,19 @@ def end_other_sessions(driver: Driver) -> None:
 
 def all_jobs(driver: Driver) -> list[dict[str, Any]]:
     return [dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs()]
+
+
+def statuses(driver: Driver, engine: str) -> list[tuple[Any, ...]]:
+    """Return the ID, state, progress and result of every job that the round has had."""
+    source = {
+        "postgres": "CROSS JOIN alkstore.get_status(j.queue, j.id)",
+        "sqlite": "LEFT JOIN alkstore_status ON job_id = j.id",
+    }
+    rows = driver.run(
+        "SELECT j.id, coalesce(state, 'unknown'), CAST(progress AS text), CAST(result AS text) "
+        f"FROM (SELECT DISTINCT queue, id FROM changes WHERE kind = 'added') AS j {source[engine]}"
+    )
+    return [(*row[:2], *(json.loads(text or "null") for text in row[2:])) for row in rows]
 
 
 def unfinished_jobs(driver: Driver) -> list[str | None]:

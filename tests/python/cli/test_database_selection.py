@@ -52,12 +52,14 @@ SCHEDULE_COMMANDS = [
 WITH_OUTBOX = [*QUEUE_COMMANDS, *((*command, "--outbox") for command in QUEUE_COMMANDS[1:-1])]
 STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
+STAYING += [("wait", "q", "1")]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
 ALL = [*NEED_ALKSTORE, ("install",)]
 
 
 # The grant function that gives a role access to each command. grant_operator covers all of them.
 GRANTS = {
+    "wait": "application",
     **dict.fromkeys(
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),
@@ -265,6 +267,8 @@ def test_each_command_needs_its_documented_grant(
     error = failure(capsys, *command, "--url", roles.create("stranger"))
     assert re.search(rf": permission denied for schema alkstore{hint}", error)
     also = "scheduler" if command[0] in ("schedules", "locks") else None
+    if command in (("enqueue", "q", "1"), ("cancel", "q", "1")):
+        also = "application"
     for kind in KINDS:
         url = roles.create(kind)
         if kind in (GRANTS[command[0]], "operator", also):
