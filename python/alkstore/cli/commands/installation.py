@@ -57,11 +57,7 @@ _BATCHES = """(
       (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = b.id) AS parent_id,
       NULL AS resume_in, NULL AS resume_after, NULL AS resume_phase, NULL AS resume_blocked
     FROM __alkstore_batch b)"""
-_STATUS_COLUMNS = {
-    "job_id": "id",
-    "attempt": "coalesce(attempts, result_attempt)",
-    "error": "NULL",
-}
+_STATUS_COLUMNS = {"job_id": "id", "attempt": "coalesce(attempts, result_attempt)"}
 _IS_INHERITED = "queue IN (SELECT queue FROM __alkstore_inherited_limit)"
 _EVENTS = "(SELECT *, event_offset AS batch_id, 1 AS position FROM __alkstore_event)"
 _ACTIVITY = """(
