@@ -28,7 +28,8 @@ COMMAND = "python docs/site/python_reference.py"
 TOPICS = {
     "Opening a database": "open Store Transaction types:Tx",
     "Queues and jobs": (
-        "Queue RawJson Job JobHandle JobRecord Status Attempt Child ChildResult Progress Counts "
+        "Queue RawJson Job JobHandle JobRecord Status BatchStatus Attempt Child ChildResult "
+        "Progress Counts "
         "Limit Swept"
     ),
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "

@@ -49,6 +49,24 @@ def to_progress(row: Sequence[Any] | None) -> Progress:
 
 
 @dataclass(frozen=True)
+class BatchStatus:
+    """A parent's row of the view `batches`. Unlike `Progress`, it is serialized with all fields."""
+
+    remaining: int
+    """The number of live children, or the number that were live when the parent ended."""
+    dead: int
+    """The number of dead children."""
+    cancelled: int
+    """The number of cancelled children."""
+    total: int
+    """The number of children that were added."""
+    succeeded: int
+    """The number of acked children."""
+    state: str
+    """`waiting`, `started`, `cancelling`, `dead`, `done` or `cancelled`."""
+
+
+@dataclass(frozen=True)
 class Status(Generic[R_co]):
     """A job's state, progress and result, as returned by `Queue.get_status()`."""
 
@@ -76,7 +94,7 @@ class Status(Generic[R_co]):
     """The result, once the job has succeeded."""
     result_error: str | None
     """Why a job that succeeded has no result, for example because it was too large."""
-    batch: Progress | None
+    batch: BatchStatus | None
     """The counts of the job's children, if it is a parent."""
 
 
@@ -118,7 +136,7 @@ class Counts(NamedTuple):
 def to_status(row: Sequence[Any]) -> Status[Any]:
     times = (None if at is None else to_datetime(at) for at in row[4:8])
     fields: list[Any] = [*row[:4], *times, row[8], *map(json_value, row[9:11]), row[11]]
-    fields.append(row[-1] and to_progress(row[12:]))
+    fields.append(row[-1] and BatchStatus(*row[12:]))
     return Status(*fields)
 
 

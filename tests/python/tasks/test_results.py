@@ -4,7 +4,7 @@ import asyncio
 import importlib
 import sys
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
-from dataclasses import dataclass
+from dataclasses import asdict, dataclass
 from datetime import date
 from decimal import Decimal
 
@@ -231,7 +231,8 @@ def test_a_parent_gets_each_result_with_the_type_of_its_task(engine_app, is_asyn
         collect if is_async else lambda: seen.extend(current_job().child_results())
     )
     status = parent.get_status(parent.after(child.prepare() for child in children).enqueue())
-    assert (status.batch.state, status.batch.total, status.batch.remaining) == ("waiting", 4, 4)
+    counts = {"total": 4, "remaining": 4, "succeeded": 0, "dead": 0, "cancelled": 0}
+    assert asdict(status)["batch"] == {"state": "waiting", **counts}
     drain(engine_app)
     assert [child.result for child in seen] == [INVOICE, INVOICE.day, [1]]
 

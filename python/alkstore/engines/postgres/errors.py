@@ -20,7 +20,7 @@ _SERVER_GONE = ("08", "57P")
 # Out of disk, memory or connections; I/O errors; and a read-only server, as after a failover.
 _UNUSABLE = ("53", "58", "25006")
 # Finds the lists in core/rights.sql, which say what each grant function provides.
-_RIGHTS = r"\('(producer|worker|scheduler|viewer|operator)', '\{([^}]*)\}'"
+_RIGHTS = r"\('(producer|application|worker|scheduler|viewer|operator)', '\{([^}]*)\}'"
 
 
 @contextmanager

@@ -11,13 +11,13 @@ import alkstore
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
-PRODUCER = ["grant the role access with alkstore.grant_producer"]
+PRODUCER = ["grant the role access with alkstore.grant_producer or alkstore.grant_application"]
 
 
 @pytest.mark.parametrize(
     ("kind", "call", "grant"),
     [
-        ("worker", lambda queue: queue.enqueue(1), "producer"),
+        ("worker", lambda queue: queue.enqueue(1), "producer or alkstore.grant_application"),
         ("producer", lambda queue: queue.claim_one("w"), "worker"),
         ("producer", lambda queue: queue.dead_jobs(), "viewer"),
         ("producer", lambda queue: queue.pause(), "operator"),
