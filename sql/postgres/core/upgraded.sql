@@ -187,7 +187,8 @@ BEGIN
       AND had.names && ARRAY(
         SELECT unnest(alkstore._rights(k.kind))
         EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind
-        EXCEPT SELECT unnest(alkstore._rights('application')) WHERE k.kind <> 'application')
+        EXCEPT SELECT unnest(alkstore._rights('application'))
+        WHERE k.kind <> 'application' AND current_setting('alkstore.upgrade_from')::int[] >= '{0,14,0}')
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;

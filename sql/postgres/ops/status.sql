@@ -66,8 +66,7 @@ BEGIN
     ON s.queue = f.queue AND (s.state IS NULL) = (f.rank <= 2)
   LEFT JOIN (SELECT * FROM alkstore.batches l WHERE l.job_id = get_status.job_id OFFSET 0) b ON b.queue = f.queue;
   IF NOT FOUND THEN
-    status.job_id := job_id;
-    status.state := 'unknown';
+    status := json_populate_record(status, json_build_object('job_id', job_id, 'state', 'unknown'));
   END IF;
   RETURN NEXT status;
 END $$;

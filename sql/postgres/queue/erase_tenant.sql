@@ -106,8 +106,8 @@ BEGIN
   deleted := 0::bigint;
   -- The spare candidates take the place of locked jobs.
   SELECT array_agg(e.job_id), array_agg(DISTINCT e.queue), array_agg(e.job_id) FILTER (WHERE e.kind = 'live'),
-    array_agg(e.job_id) FILTER (WHERE e.kind = 'dead'), array_agg(e.job_id) FILTER (WHERE e.kind = 'batch')
-  INTO ids, queues, live, dead, batches
+    array_agg(e.job_id) FILTER (WHERE e.kind = 'dead')
+  INTO ids, queues, live, dead
   FROM alkstore._find_erasable(suffix, passed, last_id, n + 100) e;
   IF ids IS NULL THEN
     RETURN;
@@ -117,7 +117,7 @@ BEGIN
   locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
   kept := kept || ARRAY(SELECT unnest(dead) EXCEPT SELECT unnest(locked));
 
-  -- Only the job or its last attempt has the payload that identifies a notice, so its result and earlier attempts go first.
+  -- Only the job or its last attempt has the payload that identifies a notice, so its other records go first.
   -- The queue is compared because an ID can repeat (core/sequences.sql).
   SELECT array_agg(h.job_id) AS job_ids, array_agg(h.attempt) AS attempts, count(*) AS total, count(h.is_locked) AS locked INTO history
   FROM (
@@ -128,10 +128,11 @@ BEGIN
     LIMIT n) h;
   statuses := ARRAY(
     SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (ids) AND s.state IS NOT NULL AND array_position(queues, s.queue) IS NOT NULL);
+  batches := ARRAY(SELECT b.job_id FROM alkstore._ended_batch b WHERE b.job_id = ANY (ids) AND array_position(queues, b.queue) IS NOT NULL);
   deleted := alkstore._delete_statuses(statuses, n);
-  IF history.locked = history.total AND deleted = cardinality(statuses) THEN
+  deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
+  IF history.locked = history.total AND deleted = cardinality(statuses || batches) THEN
     deleted := deleted + alkstore._delete_attempts(history.job_ids, history.attempts, n - deleted);
-    deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
     deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
   END IF;
   remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);

@@ -237,7 +237,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.cancel": {"cancel_batch"},
     "FUNCTION alkstore.set_limit": {"set_shared_limit"},
     "FUNCTION alkstore.discard": set(),
-    "FUNCTION alkstore.heartbeat": set(),
+    "FUNCTION alkstore.heartbeat": {"set_progress"},
     "FUNCTION alkstore.enqueue": set(),
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
