@@ -188,7 +188,8 @@ BEGIN
         SELECT unnest(alkstore._rights(k.kind))
         EXCEPT SELECT unnest(alkstore._rights(other)) FROM unnest('{producer,worker,scheduler,viewer}'::text[]) other WHERE other <> k.kind
         EXCEPT SELECT unnest(alkstore._rights('application'))
-        WHERE k.kind <> 'application' AND current_setting('alkstore.upgrade_from')::int[] >= '{0,14,0}')
+        WHERE current_setting('alkstore.upgrade_from')::int[] >= '{0,14,0}'
+          AND (k.kind = 'operator' OR k.kind = 'producer' AND had.names <@ alkstore._rights('application')))
   LOOP
     PERFORM alkstore._grant(given.role, given.kind);
   END LOOP;

@@ -211,7 +211,10 @@ def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> 
         "alkstore.get_status('q', 1)": ("application", "worker", "viewer", "operator"),
         "alkstore.get_child_results('q', 1)": ("worker", "viewer", "operator"),
         "alkstore.set_progress('q', 1, 1, NULL)": ("worker", "operator"),
-        "alkstore.cancel_batch('q', 1)": ("application", "operator",),
+        "alkstore.cancel_batch('q', 1)": (
+            "application",
+            "operator",
+        ),
         "alkstore.erase_tenant('t')": ("operator",),
         "alkstore.purge_history('q', 0)": ("operator",),
         "alkstore.set_shared_limit('q')": ("operator",),
