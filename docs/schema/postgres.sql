@@ -5,6 +5,18 @@ CREATE SCHEMA alkstore;
 
 COMMENT ON SCHEMA alkstore IS 'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.';
 
+CREATE TYPE alkstore.child_result AS (
+	job_id bigint,
+	queue text,
+	result json,
+	result_error text
+);
+
+COMMENT ON TYPE alkstore.child_result IS 'The result of `get_child_results`.
+
+- `job_id`, `queue`: the child.
+- `result`, `result_error`: the values that the child passed to `set_result`.';
+
 CREATE TYPE alkstore.claim_result AS (
 	job_id bigint,
 	queue text,
@@ -76,6 +88,39 @@ COMMENT ON TYPE alkstore.fired_schedule IS 'A job that a schedule enqueued, as r
 - `name`: the schedule name.
 - `queue`, `job_id`: the job that was enqueued.
 - `boundary`: the scheduled time of the run, which is also the job''s `run_at` unless the job replaces an earlier one.';
+
+CREATE TYPE alkstore.job_status AS (
+	job_id bigint,
+	queue text,
+	state text,
+	attempts bigint,
+	created_at timestamp with time zone,
+	run_at timestamp with time zone,
+	started_at timestamp with time zone,
+	ended_at timestamp with time zone,
+	error text,
+	progress json,
+	result json,
+	result_error text,
+	batch_state text,
+	total bigint,
+	remaining bigint,
+	succeeded bigint,
+	dead bigint,
+	cancelled bigint
+);
+
+COMMENT ON TYPE alkstore.job_status IS 'The result of `get_status`.
+
+- `job_id`, `queue`: the job.
+- `state`: `waiting`, `running` (it has a valid claim), `dead`, `succeeded`, `cancelled` or `unknown`.
+- `attempts`: the latest attempt number.
+- `created_at`, `run_at`: when the job was enqueued and due. `created_at` can be NULL after an ack or cancel.
+- `started_at`, `ended_at`: when the current or final attempt was claimed, and when the job ended.
+- `error`: the latest stored error, even if a later attempt succeeded.
+- `progress`: the value of `set_progress`.
+- `result`, `result_error`: the values of `set_result`, once that attempt has been acked.
+- `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: for a parent, its row of `batches`.';
 
 CREATE TYPE alkstore.parent_job AS (
 	parent_queue text,
@@ -369,7 +414,7 @@ BEGIN
   highest := greatest(
     (SELECT max(j.id) FROM alkstore._job j WHERE j.id > drawn), (SELECT max(d.id) FROM alkstore._dead_job d WHERE d.id > drawn),
     (SELECT max(a.job_id) FROM alkstore._attempt a WHERE a.job_id > drawn), (SELECT max(c.job_id) FROM alkstore._child c WHERE c.job_id > drawn),
-    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn));
+    (SELECT max(e.job_id) FROM alkstore._ended_batch e WHERE e.job_id > drawn), (SELECT max(s.job_id) FROM alkstore._status s WHERE s.job_id > drawn));
   PERFORM alkstore._advance_sequence('alkstore._job_id_seq'::regclass, highest);
 END $$;
 
@@ -570,6 +615,9 @@ BEGIN
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
+    UPDATE alkstore._status s SET job_id = replacements[array_position(taken, s.job_id)]
+    WHERE s.job_id = ANY (taken) AND s.state IS NULL
+      AND (s.queue, s.created_at) = (SELECT j.queue, j.created_at FROM alkstore._job j WHERE j.id = s.job_id AND j.tracked);
   END IF;
   IF alkstore._has_settings() THEN
     queue_name := (SELECT j.queue FROM alkstore._job j WHERE j.id = ids[1]);
@@ -658,7 +706,7 @@ BEGIN
       RETURN false;
     END IF;
     moment := alkstore._now();
-    PERFORM alkstore._record_attempts(ARRAY[job_id], 'cancelled', NULL, moment, moment, keep_s);
+    PERFORM alkstore._record_cancelled(ARRAY[job_id], moment, keep_s);
   END IF;
   DELETE FROM alkstore._job j
   WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue AND coalesce(j.unique_key, j.serial_key) IS NULL AND j.slot IS NULL
@@ -677,7 +725,8 @@ DECLARE
   ids bigint[];
   keyed bigint[];
   blocked bigint[];
-  claims record;
+  has_settings boolean := alkstore._has_settings();
+  jobs record;
   keep_s bigint;
 BEGIN
   SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.has_key) INTO ids, keyed
@@ -694,17 +743,17 @@ BEGIN
     blocked := blocked || alkstore._lock_keyed(keyed);
   END IF;
   ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
-  FOR claims IN
-    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot) AS has_slot FROM alkstore._job j
-    WHERE j.id = ANY (ids) AND j.claim_expires_at IS NOT NULL
+  FOR jobs IN
+    SELECT j.queue, array_agg(j.id) AS ids, bool_or(j.slot AND j.claim_expires_at IS NOT NULL) AS has_slot FROM alkstore._job j
+    WHERE j.id = ANY (ids) AND (has_settings OR j.claim_expires_at IS NOT NULL)
     GROUP BY j.queue
   LOOP
-    keep_s := CASE WHEN alkstore._has_settings() THEN alkstore._history_s(claims.queue) END;
+    keep_s := CASE WHEN has_settings THEN alkstore._history_s(jobs.queue) END;
     IF keep_s IS NOT NULL THEN
-      PERFORM alkstore._record_attempts(claims.ids, 'cancelled', NULL, moment, moment, keep_s);
+      PERFORM alkstore._record_cancelled(jobs.ids, moment, keep_s);
     END IF;
-    IF claims.has_slot THEN
-      PERFORM alkstore._wake_freed(claims.queue);
+    IF jobs.has_slot THEN
+      PERFORM alkstore._wake_freed(jobs.queue);
     END IF;
   END LOOP;
   DELETE FROM alkstore._job j WHERE j.id = ANY (ids);
@@ -967,6 +1016,27 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: ttl_s is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
   RETURN alkstore._check_option('ttl_s', ttl_s, 1);
+END $$;
+
+CREATE FUNCTION alkstore._check_value(name text, value anycompatible, max_bytes bigint) RETURNS json
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  bytes int := octet_length(format('%s', value));  -- _check_payload explains why this is not a cast
+  hint text;
+BEGIN
+  IF value IS NULL THEN
+    RETURN NULL::json;
+  ELSIF bytes > max_bytes THEN
+    RAISE EXCEPTION 'invalid_payload: the % has % bytes, and the limit is % bytes', name, bytes, max_bytes
+      USING ERRCODE = 'AK002', HINT = 'Store the data elsewhere and pass a reference.';
+  END IF;
+  BEGIN
+    RETURN alkstore._check_payload(value);
+  EXCEPTION WHEN SQLSTATE 'AK002' THEN
+    GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
+    RAISE EXCEPTION USING MESSAGE = replace(SQLERRM, 'the payload', 'the ' || name), ERRCODE = 'AK002', HINT = hint;
+  END;
 END $$;
 
 CREATE FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint) RETURNS record
@@ -1323,6 +1393,18 @@ BEGIN
   RETURN deleted;
 END $$;
 
+CREATE FUNCTION alkstore._delete_statuses(job_ids bigint[], n bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  deleted bigint;
+BEGIN
+  DELETE FROM alkstore._status s
+  WHERE s.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._status l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
+  GET DIAGNOSTICS deleted = ROW_COUNT;
+  RETURN deleted;
+END $$;
+
 CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
     LANGUAGE plpgsql SECURITY DEFINER ROWS 10
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -1434,6 +1516,34 @@ BEGIN
   RETURN true;
 END $$;
 
+CREATE FUNCTION alkstore._end_statuses(job_ids bigint[], children bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  parents jsonb := jsonb_object(children::text[]);  -- a lookup in the array would be quadratic
+  last record;
+  is_acked boolean;
+  parent bigint;
+BEGIN
+  FOR last IN
+    SELECT s.job_id, s.attempt AS result_attempt, a.*
+    FROM alkstore._status s, LATERAL (
+      SELECT l.attempt, l.queue, l.outcome, l.run_at, l.claimed_at, l.ended_at, l.prune_at FROM alkstore._attempt l
+      WHERE l.job_id = s.job_id ORDER BY l.attempt DESC LIMIT 1) a
+    WHERE s.job_id = ANY (job_ids) AND s.state IS NULL AND a.queue = s.queue AND a.outcome IN ('done', 'cancelled')
+  LOOP
+    is_acked := last.outcome = 'done' AND last.attempt = last.result_attempt;
+    parent := (parents ->> last.job_id::text)::bigint;
+    UPDATE alkstore._status s SET
+      state = CASE last.outcome WHEN 'done' THEN 'succeeded' ELSE 'cancelled' END, attempt = last.attempt, run_at = last.run_at,
+      started_at = last.claimed_at, ended_at = last.ended_at, prune_at = last.prune_at,
+      result = CASE WHEN is_acked THEN s.result END, result_error = CASE WHEN is_acked THEN s.result_error END,
+      parent_id = CASE WHEN is_acked AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) THEN parent END
+    WHERE s.job_id = last.job_id;
+  END LOOP;
+  DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL;
+END $$;
+
 CREATE FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) RETURNS void
     LANGUAGE plpgsql
     SET plan_cache_mode TO 'force_generic_plan'
@@ -1445,6 +1555,10 @@ DECLARE
   wanted bigint[];
   parents bigint[];
   watchers bigint[];
+  first_id bigint := job_ids[1];
+  last_id bigint := job_ids[cardinality(job_ids)];
+  children bigint[];
+  statuses bigint[];
   queues text[] := '{}'::text[];
   name text;
 BEGIN
@@ -1466,13 +1580,22 @@ BEGIN
       RETURNING c.parent_id, c.watched
     )
     SELECT array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
+  ELSIF first_id = last_id THEN
+    -- The ack of one ordinary child needs only this statement.
+    DELETE FROM alkstore._child c
+    WHERE c.job_id = first_id AND c.outcome NOT IN ('dead', 'cancelled') AND NOT c.watched
+      AND (SELECT true FROM alkstore._batch b WHERE b.job_id = first_id) IS NULL
+      AND (SELECT true FROM alkstore._status s WHERE s.job_id = first_id) IS NULL;
+    IF FOUND THEN
+      RETURN;
+    END IF;
   END IF;
   -- These children were acked, or their parent is gone.
   WITH ended AS (
     DELETE FROM alkstore._child c WHERE c.job_id = ANY (job_ids) AND c.outcome NOT IN ('dead', 'cancelled')
-    RETURNING c.parent_id, c.watched
+    RETURNING c.job_id, c.parent_id, c.watched
   )
-  SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched) INTO watchers FROM ended e;
+  SELECT watchers || array_agg(e.parent_id) FILTER (WHERE e.watched), array_agg(ARRAY[e.job_id, e.parent_id]) INTO watchers, children FROM ended e;
   IF watchers IS NOT NULL THEN
     WITH readied AS (
       UPDATE alkstore._job j SET ready = true, due_at = '-infinity'
@@ -1484,14 +1607,28 @@ BEGIN
   FOREACH name IN ARRAY queues LOOP
     name := alkstore._wake(name);
   END LOOP;
-  IF ending <> 'dead' THEN
-    parents := ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids));
-    IF parents <> '{}' THEN
-      IF alkstore._has_settings() THEN
-        PERFORM alkstore._record_batches(parents, ending);
-      END IF;
-      PERFORM alkstore._forget_children(parents);
+  IF ending = 'dead' THEN
+    RETURN;
+  ELSIF last_id - first_id BETWEEN 1 AND 10000 AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids) THEN
+    -- Most jobs are in neither table. Two range scans show that faster than two lookups for each job.
+    PERFORM 1 FROM alkstore._batch b WHERE b.job_id BETWEEN first_id AND last_id
+    UNION ALL SELECT 1 FROM alkstore._status s WHERE s.job_id BETWEEN first_id AND last_id
+    LIMIT 1;
+    IF NOT FOUND THEN
+      RETURN;
     END IF;
+  END IF;
+  SELECT ARRAY(SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = ANY (job_ids)),
+    ARRAY(SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (job_ids))
+  INTO parents, statuses;
+  IF statuses <> '{}' THEN
+    PERFORM alkstore._end_statuses(statuses, children);
+  END IF;
+  IF parents <> '{}' THEN
+    IF alkstore._has_settings() THEN
+      PERFORM alkstore._record_batches(parents, ending);
+    END IF;
+    PERFORM alkstore._forget_children(parents);
   END IF;
 END $$;
 
@@ -1576,6 +1713,7 @@ BEGIN
   live := ARRAY(SELECT unnest(live) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
   dead := ARRAY(SELECT unnest(dead) INTERSECT SELECT i.id FROM unnest(ids) i (id) WHERE i.id <= last_id);
   DELETE FROM alkstore._dead_job d WHERE d.id = ANY (dead);
+  DELETE FROM alkstore._status s WHERE s.job_id = ANY (live || dead) AND s.state IS NULL;
   WITH gone AS (DELETE FROM alkstore._job j WHERE j.id = ANY (live) RETURNING j.queue, j.slot)
   SELECT array_agg(DISTINCT g.queue) FILTER (WHERE g.slot) INTO freed FROM gone g;
   PERFORM alkstore._wake_freed(f.queue) FROM unnest(freed) f (queue);
@@ -1641,6 +1779,7 @@ DECLARE
   live bigint[];
   dead bigint[];
   batches bigint[];
+  statuses bigint[];
   locked bigint[];
   kept bigint[];
   history record;
@@ -1648,8 +1787,8 @@ BEGIN
   deleted := 0::bigint;
   -- The spare candidates take the place of locked jobs.
   SELECT array_agg(e.job_id), array_agg(DISTINCT e.queue), array_agg(e.job_id) FILTER (WHERE e.kind = 'live'),
-    array_agg(e.job_id) FILTER (WHERE e.kind = 'dead'), array_agg(e.job_id) FILTER (WHERE e.kind = 'batch')
-  INTO ids, queues, live, dead, batches
+    array_agg(e.job_id) FILTER (WHERE e.kind = 'dead')
+  INTO ids, queues, live, dead
   FROM alkstore._find_erasable(suffix, passed, last_id, n + 100) e;
   IF ids IS NULL THEN
     RETURN;
@@ -1659,8 +1798,8 @@ BEGIN
   locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
   kept := kept || ARRAY(SELECT unnest(dead) EXCEPT SELECT unnest(locked));
 
-  -- Only the job or its last attempt has the payload that identifies a notice, so the earlier attempts go first. The queue is compared
-  -- because an ID can repeat (core/sequences.sql).
+  -- Only the job or its last attempt has the payload that identifies a notice, so its other records go first.
+  -- The queue is compared because an ID can repeat (core/sequences.sql).
   SELECT array_agg(h.job_id) AS job_ids, array_agg(h.attempt) AS attempts, count(*) AS total, count(h.is_locked) AS locked INTO history
   FROM (
     SELECT a.job_id, a.attempt,
@@ -1668,9 +1807,13 @@ BEGIN
     FROM alkstore._attempt a WHERE a.job_id = ANY (ids) AND array_position(queues, a.queue) IS NOT NULL
     ORDER BY a.job_id, a.attempt
     LIMIT n) h;
-  IF history.locked = history.total THEN
-    deleted := alkstore._delete_attempts(history.job_ids, history.attempts, n);
-    deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
+  statuses := ARRAY(
+    SELECT s.job_id FROM alkstore._status s WHERE s.job_id = ANY (ids) AND s.state IS NOT NULL AND array_position(queues, s.queue) IS NOT NULL);
+  batches := ARRAY(SELECT b.job_id FROM alkstore._ended_batch b WHERE b.job_id = ANY (ids) AND array_position(queues, b.queue) IS NOT NULL);
+  deleted := alkstore._delete_statuses(statuses, n);
+  deleted := deleted + alkstore._delete_ended_batches(batches, n - deleted);
+  IF history.locked = history.total AND deleted = cardinality(statuses || batches) THEN
+    deleted := deleted + alkstore._delete_attempts(history.job_ids, history.attempts, n - deleted);
     deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
   END IF;
   remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);
@@ -1689,8 +1832,10 @@ BEGIN
     SELECT j.id, 'live'::text AS kind, j.queue, j.payload, j.notice FROM alkstore._job j
     UNION ALL SELECT d.id, 'dead'::text, d.queue, d.payload, d.notice FROM alkstore._dead_job d
     UNION ALL SELECT a.job_id, 'attempt'::text, a.queue, a.payload, true FROM alkstore._attempt a
-    UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b) r
+    UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b
+    UNION ALL SELECT s.job_id, CASE WHEN s.state IS NOT NULL THEN 'status' END, s.queue, NULL::json, false FROM alkstore._status s) r
   WHERE r.id > passed AND r.id <= last_id AND CASE
+    WHEN r.kind IS NULL THEN false  -- the progress of a live or dead job is deleted with the job
     WHEN alkstore._is_of_tenant(r.queue, suffix) THEN true
     WHEN pg_column_size(r.payload) > CASE WHEN r.notice THEN 400004 ELSE 2004 END THEN false
     WHEN NOT starts_with(r.payload::text, '{"queue":"') THEN false
@@ -2294,6 +2439,37 @@ BEGIN
   ON CONFLICT DO NOTHING;
 END $$;
 
+CREATE FUNCTION alkstore._open_status(queue text, job_id bigint, attempt bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  created timestamptz;
+  is_tracked boolean;
+BEGIN
+  SELECT j.created_at, j.tracked INTO created, is_tracked FROM alkstore._job j
+  WHERE j.id = _open_status.job_id AND j.queue = _open_status.queue AND j.attempts = _open_status.attempt
+    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE
+  FOR NO KEY UPDATE;
+  IF NOT FOUND THEN
+    RETURN false;
+  ELSIF is_tracked THEN
+    PERFORM FROM alkstore._status s WHERE s.job_id = _open_status.job_id AND s.state IS NULL AND s.queue = _open_status.queue;
+    IF FOUND THEN
+      RETURN true;
+    END IF;
+  END IF;
+  -- A job that is already tracked is updated too. A transaction that ends it with an older snapshot would leave the new row behind,
+  -- and gets a serialization failure instead.
+  UPDATE alkstore._job j SET tracked = true WHERE j.id = _open_status.job_id;
+  LOOP
+    INSERT INTO alkstore._status (job_id, created_at, queue) VALUES (_open_status.job_id, created, _open_status.queue) ON CONFLICT DO NOTHING;
+    EXIT WHEN FOUND;
+    DELETE FROM alkstore._status s WHERE s.job_id = _open_status.job_id;  -- an ID can repeat (core/sequences.sql)
+  END LOOP;
+  RETURN true;
+END $$;
+
 CREATE FUNCTION alkstore._opens_at(l alkstore._queue_limit) RETURNS timestamp with time zone
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2814,6 +2990,26 @@ BEGIN
   END LOOP;
 END $$;
 
+CREATE FUNCTION alkstore._record_cancelled(job_ids bigint[], moment timestamp with time zone, keep_s bigint) RETURNS void
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  kept_until timestamptz := moment + make_interval(secs => keep_s);
+BEGIN
+  PERFORM alkstore._record_attempts(job_ids, 'cancelled', NULL, moment, moment, keep_s);
+  INSERT INTO alkstore._status AS s (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at)
+  SELECT j.id, j.created_at, j.queue, j.attempts, 'cancelled', j.run_at, j.claimed_at, moment, kept_until
+  FROM alkstore._job j WHERE j.id = ANY (job_ids) AND (j.claim_expires_at >= moment) IS NOT TRUE
+  ON CONFLICT ON CONSTRAINT _status_pkey DO UPDATE SET
+    attempt = excluded.attempt, state = excluded.state, run_at = excluded.run_at, started_at = excluded.started_at,
+    ended_at = excluded.ended_at, prune_at = excluded.prune_at, result = NULL, result_error = NULL
+  WHERE s.state IS NULL AND s.queue = excluded.queue;
+END $$;
+
 CREATE FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -3064,11 +3260,12 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
   FROM (VALUES
     ('producer', '{enqueue,enqueue_batch,replace_job,add_children,child_jobs,get_batch,get_parent,
       outbox_enqueue,publish,publish_batch,notify,payload_limit}'::text[]),
+    ('application', '{enqueue,enqueue_batch,payload_limit,get_status,get_batch,cancel,cancel_batch}'),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
       active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent,
-      shared_limits}'),
+      shared_limits,set_progress,set_result,get_status,get_child_results}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
@@ -3078,7 +3275,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
       _postponed_parents,queue_totals,tenant_stats,schedule_status,batches,get_batch,shared_limits,
-      live_job_details,dead_job_details,finished_job_details,_task_name}'),
+      live_job_details,dead_job_details,finished_job_details,_task_name,get_job,get_history,get_status,get_child_results}'),
     ('operator', '{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice,set_shared_limit,erase_tenant,purge_history}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
@@ -3481,6 +3678,7 @@ BEGIN
   pruned := cardinality(ids)::bigint;
   IF pruned > 0 THEN
     DELETE FROM alkstore._dead_job d WHERE d.id = ANY (ids);
+    DELETE FROM alkstore._status s WHERE s.job_id = ANY (ids) AND s.state IS NULL;
     PERFORM alkstore._forget_children(ids);
   END IF;
   WITH forgotten AS (
@@ -3502,6 +3700,16 @@ BEGIN
     FOR UPDATE SKIP LOCKED);
   IF ids <> '{}' THEN
     DELETE FROM alkstore._ended_batch e WHERE e.job_id = ANY (ids);
+    pruned := pruned + cardinality(ids);
+  END IF;
+  ids := ARRAY(
+    SELECT p.job_id FROM alkstore._status p
+    WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
+    ORDER BY p.prune_at
+    LIMIT max_pruned - pruned
+    FOR UPDATE SKIP LOCKED);
+  IF ids <> '{}' THEN
+    DELETE FROM alkstore._status s WHERE s.job_id = ANY (ids);
     pruned := pruned + cardinality(ids);
   END IF;
 END $$;
@@ -3599,13 +3807,21 @@ BEGIN
     SELECT f.queue, f.prune_at FROM batch e, LATERAL (
       SELECT b.queue, b.prune_at FROM alkstore._ended_batch b WHERE b.queue > e.name AND b.queue < bound
       ORDER BY b.queue, b.prune_at LIMIT 1) f
+  ), status (name, due) AS (
+    (SELECT s.queue, s.prune_at FROM alkstore._status s WHERE s.prune_at IS NOT NULL AND s.queue >= first AND s.queue < bound
+     ORDER BY s.queue, s.prune_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.prune_at FROM status e, LATERAL (
+      SELECT s.queue, s.prune_at FROM alkstore._status s WHERE s.prune_at IS NOT NULL AND s.queue > e.name AND s.queue < bound
+      ORDER BY s.queue, s.prune_at LIMIT 1) f
   )
   SELECT coalesce(array_agg(p.name ORDER BY p.name) FILTER (WHERE p.due < moment), '{}'), CASE WHEN count(*) = size THEN max(p.name) || chr(1) END
   INTO names, rest
   FROM (
     SELECT t.name, min(t.due) AS due
     FROM (
-      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)) t
+      (TABLE expiring LIMIT size) UNION ALL (TABLE dead LIMIT size) UNION ALL (TABLE history LIMIT size) UNION ALL (TABLE batch LIMIT size)
+      UNION ALL (TABLE status LIMIT size)) t
     GROUP BY t.name ORDER BY t.name LIMIT size) p;
 END $$;
 
@@ -3811,7 +4027,7 @@ BEGIN
           WHERE g.attempt IS NULL));
   END IF;
   GET DIAGNOSTICS accepted = ROW_COUNT;
-  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or belong to a batch.
+  -- The remaining IDs are invalid claims, or jobs that have a serial_key or a slot, or are tracked.
   IF accepted < cardinality(ack_batch.job_ids) THEN
     WITH deleted AS (
       DELETE FROM alkstore._job j
@@ -4368,6 +4584,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  DELETE FROM alkstore._status s WHERE s.job_id = discard.job_id AND s.state IS NULL;
   PERFORM alkstore._forget_children(ARRAY[job_id]);
   RETURN true;
 END $$;
@@ -4536,6 +4753,7 @@ BEGIN
     (SELECT d.id FROM alkstore._dead_job d WHERE d.id > passed ORDER BY d.id OFFSET width LIMIT 1),
     (SELECT a.job_id FROM alkstore._attempt a WHERE a.job_id > passed ORDER BY a.job_id OFFSET width LIMIT 1),
     (SELECT b.job_id FROM alkstore._ended_batch b WHERE b.job_id > passed ORDER BY b.job_id OFFSET width LIMIT 1),
+    (SELECT s.job_id FROM alkstore._status s WHERE s.job_id > passed ORDER BY s.job_id OFFSET width LIMIT 1),
     (SELECT c.job_id FROM alkstore._child c WHERE c.job_id > passed ORDER BY c.job_id OFFSET width LIMIT 1));
   last_id := coalesce(edge, 9223372036854775807);
 
@@ -4967,6 +5185,28 @@ COMMENT ON FUNCTION alkstore.get_batch(queue text, job_id bigint) IS 'Returns th
 Example:
   SELECT state, succeeded, total FROM alkstore.get_batch(''emails'', 1);';
 
+CREATE FUNCTION alkstore.get_child_results(queue text, job_id bigint) RETURNS SETOF alkstore.child_result
+    LANGUAGE plpgsql STABLE SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+  RETURN QUERY
+  SELECT s.job_id, s.queue, s.result, s.result_error FROM alkstore._status s
+  WHERE s.parent_id = get_child_results.job_id AND get_child_results.queue = coalesce(
+    (SELECT b.queue FROM alkstore._batch b WHERE b.job_id = get_child_results.job_id),
+    (SELECT e.queue FROM alkstore._ended_batch e WHERE e.job_id = get_child_results.job_id))
+  ORDER BY -s.job_id DESC;
+END $$;
+
+COMMENT ON FUNCTION alkstore.get_child_results(queue text, job_id bigint) IS 'Returns the results of the acked direct children of the parent `job_id` of `queue`, in ID order. The parent must have a
+row in `batches`. Children that set no result, or whose history has been deleted, are left out.
+
+Example:
+  SELECT job_id, result FROM alkstore.get_child_results(''emails'', 1);';
+
 CREATE TABLE alkstore._attempt (
     job_id bigint NOT NULL,
     attempt bigint NOT NULL,
@@ -5215,6 +5455,77 @@ row if the job is not a child or was acked, or if its parent has been deleted.
 Example:
   SELECT parent_queue, parent_id, state FROM alkstore.get_parent(''emails'', 2);';
 
+CREATE FUNCTION alkstore.get_status(queue text, job_id bigint) RETURNS SETOF alkstore.job_status
+    LANGUAGE plpgsql SECURITY DEFINER ROWS 1
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  status alkstore.job_status;
+BEGIN
+  -- One statement reads one snapshot, also on Citus, because it uses only the job tables. OFFSET keeps the planner from choosing
+  -- an index that starts with the queue. The queues are compared because an ID can repeat (core/sequences.sql).
+  SELECT
+    get_status.job_id, f.queue, f.state, f.attempts, f.created_at, f.run_at, f.started_at, f.ended_at,
+    CASE WHEN f.rank <= 2 THEN f.error ELSE (
+      SELECT a.error FROM alkstore._attempt a
+      WHERE a.job_id = get_status.job_id AND a.error IS NOT NULL AND a.queue IS NOT DISTINCT FROM f.queue
+      ORDER BY a.attempt DESC LIMIT 1) END,
+    s.progress, CASE WHEN f.state = 'succeeded' THEN s.result END, CASE WHEN f.state = 'succeeded' THEN s.result_error END,
+    b.state, b.total, b.remaining, b.succeeded, b.dead, b.cancelled
+  INTO status
+  FROM (
+    SELECT * FROM (
+      SELECT 1 AS rank, j.queue, CASE WHEN j.claim_expires_at >= moment THEN 'running' ELSE 'waiting' END AS state, j.attempts,
+        j.created_at, j.run_at, j.claimed_at AS started_at, NULL::timestamptz AS ended_at, j.retry_error AS error
+      FROM alkstore._job j WHERE j.id = get_status.job_id
+      UNION ALL
+      SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error
+      FROM alkstore._dead_job d WHERE d.id = get_status.job_id
+      UNION ALL
+      SELECT 3, k.queue, k.state, k.attempt, k.created_at, k.run_at, k.started_at, k.ended_at, NULL::text
+      FROM alkstore._status k WHERE k.job_id = get_status.job_id
+      UNION ALL
+      (SELECT 4, a.queue, CASE a.outcome WHEN 'done' THEN 'succeeded' WHEN 'cancelled' THEN 'cancelled' END, a.attempt,
+         NULL::timestamptz, a.run_at, a.claimed_at, a.ended_at, NULL::text
+       FROM alkstore._attempt a WHERE a.job_id = get_status.job_id ORDER BY a.attempt DESC LIMIT 1)
+      OFFSET 0) c
+    WHERE c.state IS NOT NULL AND c.queue = coalesce(get_status.queue, c.queue)
+    ORDER BY c.rank LIMIT 1) f
+  LEFT JOIN (SELECT l.queue, l.state, l.progress, l.result, l.result_error FROM alkstore._status l WHERE l.job_id = get_status.job_id OFFSET 0) s
+    ON s.queue = f.queue AND (s.state IS NULL) = (f.rank <= 2)
+  LEFT JOIN (SELECT * FROM alkstore.batches l WHERE l.job_id = get_status.job_id OFFSET 0) b ON b.queue = f.queue;
+  IF NOT FOUND THEN
+    status := json_populate_record(status, json_build_object('job_id', job_id, 'state', 'unknown'));
+  END IF;
+  RETURN NEXT status;
+END $$;
+
+COMMENT ON FUNCTION alkstore.get_status(queue text, job_id bigint) IS 'Returns exactly one row with the state, progress and result of the job `job_id` of `queue`. A NULL `queue` matches any
+queue, except through a router.
+
+The states `succeeded` and `cancelled` require history; see `set_history`. Without it, such a job is `unknown`. So is a
+job that never existed, belongs to another queue, was discarded or erased, or whose history has been deleted.
+
+Example:
+  SELECT state, progress, result FROM alkstore.get_status(''emails'', 1);';
+
+CREATE FUNCTION alkstore.grant_application(role text) RETURNS void
+    LANGUAGE sql
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$ SELECT alkstore._revoke_defaults(grant_application.role); SELECT alkstore._grant(grant_application.role, 'application') $$;
+
+COMMENT ON FUNCTION alkstore.grant_application(role text) IS 'Allows `role` to enqueue jobs, and to follow or cancel any job by its ID. It grants `enqueue`, `enqueue_batch`,
+`get_status`, `get_batch`, `cancel`, `cancel_batch`, `payload_limit` and `version`. Only the owner of the schema can
+call this function.
+
+Example:
+  SELECT alkstore.grant_application(''example_app'');';
+
 CREATE FUNCTION alkstore.grant_operator(role text) RETURNS void
     LANGUAGE sql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -5258,8 +5569,8 @@ CREATE FUNCTION alkstore.grant_viewer(role text) RETURNS void
     SET search_path TO 'pg_catalog', 'pg_temp'
     AS $$ SELECT alkstore._revoke_defaults(grant_viewer.role); SELECT alkstore._grant(grant_viewer.role, 'viewer') $$;
 
-COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Gives `role` read-only access to all views, including job payloads, and to `get_batch` and `version`. Only the owner of
-the schema can call this function.
+COMMENT ON FUNCTION alkstore.grant_viewer(role text) IS 'Gives `role` read-only access to all views, including job payloads, and to `get_job`, `get_history`, `get_status`,
+`get_batch`, `get_child_results` and `version`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_viewer(''example_app'');';
@@ -5272,9 +5583,9 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `claim`, `claim_with_capacity`,
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
-`outbox_claim`, `outbox_claim_with_capacity`, `outbox_get_job`,
-`outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
+`set_progress`, `set_result`, `get_status`, `get_child_results`, `outbox_claim`, `outbox_claim_with_capacity`,
+`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
 `shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
 
 Example:
@@ -5770,25 +6081,29 @@ BEGIN
   LOOP
     bound := queue || CASE at_queue WHEN queue THEN chr(1) ELSE '/tenant>' END;
     SELECT count(*) FILTER (WHERE w.is_old) AS old,
-      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS job_ids,
-      array_agg(w.attempt) FILTER (WHERE w.is_old AND w.attempt IS NOT NULL) AS attempts,
-      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.attempt IS NULL) AS batches,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'attempt') AS job_ids,
+      array_agg(w.attempt) FILTER (WHERE w.is_old AND w.kind = 'attempt') AS attempts,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'batch') AS batches,
+      array_agg(w.job_id) FILTER (WHERE w.is_old AND w.kind = 'status') AS statuses,
       min(w.queue) FILTER (WHERE w.is_last) AS last_queue, min(w.prune_at) FILTER (WHERE w.is_last) AS last_prune_at
     INTO seen
     FROM (
       SELECT * FROM (
         SELECT h.*, h.ended_at <= cutoff AS is_old, row_number() OVER (ORDER BY h.queue, h.prune_at ROWS CURRENT ROW) = width AS is_last
         FROM (
-          SELECT a.queue, a.prune_at, a.ended_at, a.job_id, a.attempt FROM alkstore._attempt a
+          SELECT a.queue, a.prune_at, a.ended_at, a.job_id, a.attempt, 'attempt'::text AS kind FROM alkstore._attempt a
           UNION ALL
-          SELECT b.queue, b.prune_at, b.ended_at, b.job_id, NULL::bigint FROM alkstore._ended_batch b) h
-        WHERE (h.queue, h.prune_at) > (at_queue, passed) AND h.queue < bound
+          SELECT b.queue, b.prune_at, b.ended_at, b.job_id, NULL::bigint, 'batch'::text FROM alkstore._ended_batch b
+          UNION ALL
+          SELECT s.queue, s.prune_at, s.ended_at, s.job_id, NULL::bigint, 'status'::text FROM alkstore._status s) h
+        WHERE (h.queue, h.prune_at) > (at_queue, passed) AND h.queue < bound AND h.prune_at IS NOT NULL
         ORDER BY h.queue, h.prune_at
         FETCH FIRST (width) ROWS WITH TIES) r
       WHERE r.is_old OR r.is_last
       LIMIT n + 100) w;  -- the spare candidates take the place of locked records
     purged := alkstore._delete_attempts(seen.job_ids, seen.attempts, n - deleted);
     purged := purged + alkstore._delete_ended_batches(seen.batches, n - deleted - purged);
+    purged := purged + alkstore._delete_statuses(seen.statuses, n - deleted - purged);
     deleted := deleted + purged;
     EXIT WHEN deleted = n OR purged < seen.old;
     IF seen.last_queue IS NOT NULL THEN
@@ -5807,7 +6122,7 @@ BEGIN
   END IF;
 END $$;
 
-COMMENT ON FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint, OUT deleted bigint, OUT done boolean) IS 'Deletes the recorded attempts and finished batches of `queue` and its tenants, whatever period they were written with.
+COMMENT ON FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint, OUT deleted bigint, OUT done boolean) IS 'Deletes the recorded attempts, results and finished batches of `queue` and its tenants, whatever their `keep_s` was.
 Repeat the call, in a new transaction each time, until `done` is true. Live and dead jobs are not affected.
 
 - `older_than_s`: delete the records that ended at least this many seconds ago. 0 deletes all of them.
@@ -6204,6 +6519,10 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
+  PERFORM FROM alkstore._status s WHERE s.job_id = revive.job_id;
+  IF FOUND THEN
+    UPDATE alkstore._job j SET tracked = true WHERE j.id = revive.job_id;
+  END IF;
   PERFORM alkstore._rejoin_batches(job_id, claims);
   IF key IS NOT NULL THEN
     PERFORM alkstore._rejoin(revive.queue, key, revive.job_id);
@@ -6481,6 +6800,73 @@ Errors: AK003 invalid_option.
 
 Example:
   SELECT alkstore.set_payload_limit(134217728);';
+
+CREATE FUNCTION alkstore.set_progress(queue text, job_id bigint, attempt bigint, progress anycompatible) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  checked json;
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  checked := alkstore._check_value('progress', progress, 8192);
+  IF NOT alkstore._open_status(queue, job_id, attempt) THEN
+    RETURN false;
+  END IF;
+  UPDATE alkstore._status s SET progress = checked WHERE s.job_id = set_progress.job_id;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_progress(queue text, job_id bigint, attempt bigint, progress anycompatible) IS 'Stores the progress of a claimed job, which `get_status` returns. Later attempts can read it, so it also serves as a
+checkpoint. It is deleted with the job, unless the queue has history. The call does not extend the lease.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `progress`: JSON of at most 8192 bytes. NULL clears the progress.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK002 invalid_payload.
+
+Example:
+  SELECT alkstore.set_progress(''emails'', 1, 1, ''{"sent": 40}'');';
+
+CREATE FUNCTION alkstore.set_result(queue text, job_id bigint, attempt bigint, result anycompatible, error text DEFAULT NULL::text) RETURNS boolean
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  checked json;
+  cut_error text := alkstore._cut(error);
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  checked := alkstore._check_value('result', result, 1048576);
+  IF alkstore._history_s(queue) IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: a result requires a queue with history'
+      USING ERRCODE = 'AK003', HINT = format('Call set_history for the queue %L.', queue);
+  ELSIF NOT alkstore._open_status(queue, job_id, attempt) THEN
+    RETURN false;
+  END IF;
+  UPDATE alkstore._status s SET attempt = set_result.attempt, result = checked, result_error = cut_error WHERE s.job_id = set_result.job_id;
+  RETURN true;
+END $$;
+
+COMMENT ON FUNCTION alkstore.set_result(queue text, job_id bigint, attempt bigint, result anycompatible, error text) IS 'Stores the result of a claimed job, replacing an earlier one. The result becomes visible when the same attempt is
+acked, and is kept as long as the history. The queue must have history; see `set_history`.
+
+- `queue`, `job_id`, `attempt`: the values that the claim returned.
+- `result`: JSON of at most 1048576 bytes, or NULL for no result.
+- `error`: why there is no result, which `get_status` returns as `result_error`.
+
+Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
+that attempt. In that case nothing changes.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_history(''emails'', 86400), alkstore.set_result(''emails'', 1, 1, ''{"sent": 100}'');';
 
 CREATE FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown, job_payload anycompatible DEFAULT NULL::unknown, catch_up text DEFAULT NULL::text, priority bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, start_at timestamp with time zone DEFAULT NULL::timestamp with time zone, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint) RETURNS timestamp with time zone
     LANGUAGE plpgsql SECURITY DEFINER
@@ -7159,6 +7545,23 @@ CREATE VIEW alkstore._doctor_claims AS
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
           ORDER BY base, claimed_at, job_id)) w;
 
+CREATE TABLE alkstore._status (
+    job_id bigint NOT NULL,
+    created_at timestamp with time zone NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    attempt bigint,
+    state text COLLATE pg_catalog."C",
+    run_at timestamp with time zone,
+    started_at timestamp with time zone,
+    ended_at timestamp with time zone,
+    prune_at timestamp with time zone,
+    parent_id bigint,
+    progress json,
+    result json,
+    result_error text COLLATE pg_catalog."C"
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
 CREATE VIEW alkstore._doctor_history AS
  WITH RECURSIVE oldest(queue, prune_at) AS (
         ( SELECT queue,
@@ -7192,6 +7595,23 @@ CREATE VIEW alkstore._doctor_history AS
                   WHERE (queue > o_1.queue)
                   ORDER BY queue, prune_at
                  LIMIT 1) n
+        ), oldest_status(queue, prune_at) AS (
+        ( SELECT queue,
+            prune_at
+           FROM alkstore._status s
+          WHERE (prune_at IS NOT NULL)
+          ORDER BY queue, prune_at
+         LIMIT 1)
+        UNION ALL
+         SELECT queue,
+            prune_at
+           FROM oldest_status o_1,
+            LATERAL ( SELECT queue,
+                    prune_at
+                   FROM alkstore._status s
+                  WHERE ((prune_at IS NOT NULL) AND (queue > o_1.queue))
+                  ORDER BY queue, prune_at
+                 LIMIT 1) n
         )
  SELECT 'warning'::text AS severity,
     'unpruned history'::text AS finding,
@@ -7211,7 +7631,11 @@ CREATE VIEW alkstore._doctor_history AS
                 UNION ALL
                  SELECT oldest_batch.queue,
                     oldest_batch.prune_at
-                   FROM oldest_batch) o_1
+                   FROM oldest_batch
+                UNION ALL
+                 SELECT oldest_status.queue,
+                    oldest_status.prune_at
+                   FROM oldest_status) o_1
           GROUP BY (split_part(o_1.queue, '/tenant='::text, 1))) o,
     ( SELECT alkstore._now() AS now) clock
   WHERE (prune_at < (clock.now - '00:10:00'::interval));
@@ -7219,7 +7643,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey"], "type" : ["claim_result","claimed_job","fired_schedule","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_choose","_claim","_claim","_cut","_delete_attempts","_delete_ended_batches","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_history","get_job","get_parent","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_check_value","_choose","_claim","_claim","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -8307,7 +8731,12 @@ CREATE VIEW alkstore._doctor_rights AS
                 EXCEPT
                  SELECT unnest(names) AS unnest
           ORDER BY 1) AS names) l)
-  WHERE ((names <> '{}'::text[]) AND (((2 * cardinality(names)) < cardinality(alkstore._rights(kind))) OR ((kind = 'viewer'::text) AND ('_now'::text = ANY (names)))))
+  WHERE ((names <> '{}'::text[]) AND (((2 * cardinality(names)) < cardinality(alkstore._rights(kind))) OR ((kind = 'viewer'::text) AND ('_now'::text = ANY (names)))) AND (NOT ((names @> alkstore._rights('application'::text)) AND
+        CASE kind
+            WHEN 'operator'::text THEN (names @> '{revive,discard}'::text[])
+            WHEN 'producer'::text THEN (names @> '{publish,outbox_enqueue}'::text[])
+            ELSE false
+        END)))
   ORDER BY rolname, n)
 UNION ALL
  SELECT 'warning'::text AS severity,
@@ -9433,6 +9862,9 @@ ALTER TABLE ONLY alkstore._schedule_state
 ALTER TABLE ONLY alkstore._setting
     ADD CONSTRAINT _setting_pkey PRIMARY KEY (name);
 
+ALTER TABLE ONLY alkstore._status
+    ADD CONSTRAINT _status_pkey PRIMARY KEY (job_id);
+
 CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, job_id) WHERE (outcome = 'done'::text);
 
 CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
@@ -9469,17 +9901,25 @@ CREATE INDEX _receipt_kept ON alkstore._receipt USING btree (kept_until);
 
 CREATE INDEX _schedule_due ON alkstore._schedule USING btree (next_run_at, name);
 
+CREATE INDEX _status_parent ON alkstore._status USING btree (parent_id, ((- job_id))) WHERE (parent_id IS NOT NULL);
+
+CREATE INDEX _status_prune ON alkstore._status USING btree (queue, prune_at) WHERE (prune_at IS NOT NULL);
+
 CREATE CONSTRAINT TRIGGER _place_batch AFTER INSERT ON alkstore._event DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((new."position" = 1) AND (current_setting('alkstore._marks'::text, true) <> ''::text))) EXECUTE FUNCTION alkstore._place_batch();
 
 ALTER TABLE alkstore._event ENABLE ALWAYS TRIGGER _place_batch;
 
 CREATE CONSTRAINT TRIGGER _prune_locks AFTER INSERT OR UPDATE ON alkstore._lock DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((current_setting('alkstore._prune_locks'::text, true) = 'on'::text)) EXECUTE FUNCTION alkstore._prune_locks();
 
+REVOKE ALL ON TYPE alkstore.child_result FROM PUBLIC;
+
 REVOKE ALL ON TYPE alkstore.claim_result FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.claimed_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.fired_schedule FROM PUBLIC;
+
+REVOKE ALL ON TYPE alkstore.job_status FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.parent_job FROM PUBLIC;
 
@@ -9555,6 +9995,8 @@ REVOKE ALL ON FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, r
 
 REVOKE ALL ON FUNCTION alkstore._check_ttl(ttl_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._check_value(name text, value anycompatible, max_bytes bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, INOUT picked bigint[], INOUT budget bigint, OUT passed text[], OUT refused bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
@@ -9567,6 +10009,8 @@ REVOKE ALL ON FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigi
 
 REVOKE ALL ON FUNCTION alkstore._delete_ended_batches(job_ids bigint[], n bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._delete_statuses(job_ids bigint[], n bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._doctor_jobs() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PUBLIC;
@@ -9574,6 +10018,8 @@ REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PU
 REVOKE ALL ON FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._end_statuses(job_ids bigint[], children bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) FROM PUBLIC;
 
@@ -9657,6 +10103,8 @@ REVOKE ALL ON FUNCTION alkstore._now() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._open_batch(job_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._open_status(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._opens_at(l alkstore._queue_limit) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._outbox_queue(outbox text) FROM PUBLIC;
@@ -9702,6 +10150,8 @@ REVOKE ALL ON FUNCTION alkstore._record_admitted(queue text, moment timestamp wi
 REVOKE ALL ON FUNCTION alkstore._record_attempts(job_ids bigint[], outcome text, error text, moment timestamp with time zone, valid_at timestamp with time zone, keep_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._record_batches(parent_ids bigint[], ending text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._record_cancelled(job_ids bigint[], moment timestamp with time zone, keep_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) FROM PUBLIC;
 
@@ -9819,11 +10269,17 @@ REVOKE ALL ON FUNCTION alkstore.fire_schedules(name text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_batch(queue text, job_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.get_child_results(queue text, job_id bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.get_history(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_job(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.get_parent(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.get_status(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.grant_application(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.grant_operator(role text) FROM PUBLIC;
 
@@ -9916,6 +10372,10 @@ REVOKE ALL ON FUNCTION alkstore.set_limit(queue text, concurrency bigint, rate b
 REVOKE ALL ON FUNCTION alkstore.set_notify_default(mode text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_payload_limit(max_bytes bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_progress(queue text, job_id bigint, attempt bigint, progress anycompatible) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.set_result(queue text, job_id bigint, attempt bigint, result anycompatible, error text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[], payloads anycompatible, job_payload anycompatible, catch_up text, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
 

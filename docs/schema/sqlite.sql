@@ -462,8 +462,9 @@ BEGIN
 END;
 
 CREATE TRIGGER __alkstore_key_related AFTER DELETE ON __alkstore_key
-WHEN EXISTS (SELECT 1 FROM __alkstore_batch)
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch) OR EXISTS (SELECT 1 FROM __alkstore_status WHERE id = OLD.id)
 BEGIN
+  INSERT INTO __alkstore_end_status(id, state) VALUES (OLD.id, 'succeeded');
   INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
   INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');
 END;
@@ -553,6 +554,116 @@ CREATE VIEW __alkstore_forget_batch(id) AS SELECT NULL WHERE 0;
 CREATE TRIGGER __alkstore_forget_batch_call INSTEAD OF INSERT ON __alkstore_forget_batch
 BEGIN
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
+END;
+
+CREATE TABLE __alkstore_status (
+  id             INTEGER PRIMARY KEY,
+  queue          TEXT NOT NULL,
+  created_at     INTEGER NOT NULL,
+  result_attempt INTEGER,
+  state          TEXT,
+  parent_id      INTEGER,
+  attempts       INTEGER,
+  run_at         INTEGER,
+  started_at     INTEGER,
+  ended_at       INTEGER,
+  prune_at       INTEGER,
+  progress       TEXT,
+  result_error   TEXT,
+  result         TEXT
+);
+
+CREATE INDEX __alkstore_status_prune ON __alkstore_status (queue, prune_at) WHERE prune_at IS NOT NULL;
+
+CREATE INDEX __alkstore_status_parent ON __alkstore_status (parent_id) WHERE parent_id IS NOT NULL;
+
+CREATE VIEW alkstore_set_progress(queue, job_id, attempt, progress) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_progress_call INSTEAD OF INSERT ON alkstore_set_progress
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the progress is larger than the limit of 8192 bytes')
+  WHERE length(CAST(NEW.progress AS BLOB)) > 8192;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_status(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
+END;
+
+CREATE VIEW alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_set_result_call INSTEAD OF INSERT ON alkstore_set_result
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the result is larger than the limit of 1048576 bytes')
+  WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
+  WHERE coalesce(
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_status(id, queue, value, result_attempt, error)
+  VALUES (
+    NEW.job_id, NEW.queue, NEW.result, NEW.attempt,
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
+END;
+
+CREATE VIEW __alkstore_save_status(id, queue, value, result_attempt, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_save_status_call INSTEAD OF INSERT ON __alkstore_save_status
+BEGIN
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  INSERT INTO __alkstore_status(id, queue, created_at)
+  VALUES (NEW.id, NEW.queue, (SELECT created_at FROM __alkstore_job_2 WHERE id = NEW.id)) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_status SET
+    result_attempt = coalesce(NEW.result_attempt, result_attempt),
+    result_error = iif(NEW.result_attempt IS NULL, result_error, NEW.error),
+    (progress, result) = (
+      SELECT iif(NEW.result_attempt IS NULL, body, progress), iif(NEW.result_attempt IS NULL, result, body)
+      FROM (
+        SELECT iif(typeof(NEW.value) = 'real', (
+          SELECT printf(
+            CASE NEW.value WHEN round(NEW.value) THEN '%d' WHEN round(NEW.value * s) / s THEN '%.15g' ELSE '%!.17g' END, NEW.value)
+          FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.value) AS INTEGER))) AS REAL) AS s)), NEW.value) AS body))
+  WHERE id = NEW.id;
+END;
+
+CREATE VIEW __alkstore_end_status(id, state, is_needed) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_end_status_call INSTEAD OF INSERT ON __alkstore_end_status
+WHEN (SELECT state IS NULL FROM __alkstore_status WHERE id = NEW.id) OR NEW.is_needed
+BEGIN
+  INSERT INTO __alkstore_keep_status(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+CREATE VIEW __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_keep_status_call INSTEAD OF INSERT ON __alkstore_keep_status
+BEGIN
+  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL
+  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
+  INSERT INTO __alkstore_status(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
+  SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
+  FROM (
+    SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = j.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_job_2 j WHERE j.id = NEW.id)
+  WHERE history_s IS NOT NULL
+  ON CONFLICT (id) DO UPDATE SET
+    state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
+    started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
+    parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+  DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
+END;
+
+CREATE VIEW __alkstore_forget_status(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
+BEGIN
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
 END;
 
 CREATE TABLE __alkstore_notice (id INTEGER PRIMARY KEY);
@@ -1532,12 +1643,22 @@ CREATE VIEW __alkstore_cancel(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
 BEGIN
-  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'cancelled');
-  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
-  INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_before_cancel(id) VALUES (NEW.id);
   DELETE FROM __alkstore_key WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   DELETE FROM __alkstore_payload WHERE id = NEW.id;
+END;
+
+CREATE VIEW __alkstore_before_cancel(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_before_cancel_call INSTEAD OF INSERT ON __alkstore_before_cancel
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting) OR EXISTS (SELECT 1 FROM __alkstore_batch)
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_status(id, state, is_needed)
+  VALUES (NEW.id, 'cancelled', iif(EXISTS (SELECT 1 FROM __alkstore_queue_setting), NOT EXISTS (SELECT 1 FROM __alkstore_held WHERE id = NEW.id), 0));
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');
 END;
 
 CREATE TABLE __alkstore_cancelled (
@@ -1854,6 +1975,8 @@ BEGIN
           SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = w.upcoming AND prune_at < NEW.now
           UNION ALL
           SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE queue = w.upcoming AND prune_at < NEW.now
           LIMIT NEW.n))),
         CASE
           WHEN w.name IS NULL THEN iif(instr(NEW.queue, '/tenant='), NULL, NEW.mark)
@@ -1864,6 +1987,9 @@ BEGIN
               WHERE expires_at IS NOT NULL AND queue > w.upcoming), x''),
             coalesce((
               SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune
               WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
             coalesce((SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue > w.upcoming), x''),
             coalesce((SELECT min(queue) FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue > w.upcoming), x'')
@@ -1884,7 +2010,21 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
 WHEN NEW.expired + NEW.pruned > 0
 BEGIN
-  -- The attempts get the part of `pruned` that the dead jobs leave, and the batches get the rest.
+  -- `pruned` goes to the dead jobs first, then to the attempts, the batches and the status records.
+  INSERT INTO __alkstore_forget_status(id)
+  SELECT id
+  FROM __alkstore_status INDEXED BY __alkstore_status_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      LIMIT NEW.pruned));
+
   INSERT INTO __alkstore_forget_batch(id)
   SELECT id
   FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
@@ -3018,13 +3158,14 @@ BEGIN
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, 0);
 END;
 
-CREATE VIEW __alkstore_delete_record(attempt_row, batch_id, n) AS SELECT NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_delete_record(attempt_row, batch_id, status_id, n) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_delete_record_call INSTEAD OF INSERT ON __alkstore_delete_record
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
+  DELETE FROM __alkstore_status WHERE id = NEW.status_id;
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
 END;
 
@@ -3064,6 +3205,9 @@ BEGIN
     UNION ALL
     SELECT queue, prune_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
+    UNION ALL
+    SELECT queue, prune_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound AND prune_at IS NOT NULL
     ORDER BY 1, 2 LIMIT 1 OFFSET 20 * max(NEW.n, 100) - 1);
 END;
 
@@ -3072,14 +3216,18 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
 BEGIN
-  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, n)
-  SELECT attempt_row, batch_id, NEW.n
+  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, status_id, n)
+  SELECT attempt_row, batch_id, status_id, NEW.n
   FROM (
-    SELECT rowid AS attempt_row, NULL AS batch_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS status_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
     UNION ALL
-    SELECT NULL, id, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62)))
+    SELECT NULL, id, NULL, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+    UNION ALL
+    SELECT NULL, NULL, id, ended_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+      AND prune_at IS NOT NULL)
   WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s
   LIMIT NEW.n;
   INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
@@ -3108,6 +3256,7 @@ BEGIN
     SELECT (SELECT id FROM __alkstore_job_2 WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100)) AS id
     UNION ALL SELECT (SELECT id FROM __alkstore_dead_job WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (SELECT id FROM __alkstore_ended_batch WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_status WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (SELECT id FROM __alkstore_child WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
     UNION ALL SELECT (
       SELECT job_id FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
@@ -3127,6 +3276,7 @@ BEGIN
     SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, NULL FROM __alkstore_status NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, NULL, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = o.id)
     FROM __alkstore_notice o WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT job_id, queue, payload
@@ -3152,14 +3302,16 @@ CREATE VIEW __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
+  INSERT INTO __alkstore_delete_record(status_id, n) SELECT id, NEW.n FROM __alkstore_status WHERE id = NEW.id AND state IS NOT NULL;
+  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
-  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   INSERT INTO __alkstore_count_deleted(records, n)
   VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
   INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
@@ -3266,6 +3418,44 @@ SELECT
   c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
   (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
 FROM __alkstore_child c;
+
+CREATE VIEW alkstore_status AS
+SELECT
+  s.job_id, s.queue, s.state, s.attempts, s.created_at, s.run_at, s.started_at, s.ended_at,
+  coalesce(s.error, (
+    SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
+    WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS error,
+  (SELECT r.progress FROM __alkstore_status r WHERE r.id = s.job_id) AS progress,
+  (SELECT r.result FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
+  (SELECT r.result_error FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
+  (SELECT b.state FROM alkstore_batches b WHERE b.job_id = s.job_id) AS batch_state,
+  (SELECT b.total FROM alkstore_batches b WHERE b.job_id = s.job_id) AS total,
+  (SELECT b.remaining FROM alkstore_batches b WHERE b.job_id = s.job_id) AS remaining,
+  (SELECT b.succeeded FROM alkstore_batches b WHERE b.job_id = s.job_id) AS succeeded,
+  (SELECT b.dead FROM alkstore_batches b WHERE b.job_id = s.job_id) AS dead,
+  (SELECT b.cancelled FROM alkstore_batches b WHERE b.job_id = s.job_id) AS cancelled
+FROM (
+  SELECT
+    id AS job_id, +queue AS queue, iif(claim_expires_at >= (SELECT now FROM __alkstore_clock), 'running', 'waiting') AS state,
+    attempts, created_at, run_at, claimed_at AS started_at, CAST(NULL AS INTEGER) AS ended_at, retry_error AS error
+  FROM __alkstore_job_2
+  UNION ALL
+  SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
+  UNION ALL
+  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, CAST(NULL AS TEXT)
+  FROM __alkstore_status WHERE state IS NOT NULL
+  UNION ALL
+  SELECT
+    job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error
+  FROM __alkstore_attempt f INDEXED BY __alkstore_attempt_job
+  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status r WHERE r.id = f.job_id)) s;
+
+CREATE VIEW alkstore_child_results AS
+SELECT
+  (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
+  r.result, r.result_error
+FROM __alkstore_status r INDEXED BY __alkstore_status_parent
+WHERE r.parent_id IS NOT NULL AND parent_queue IS NOT NULL;
 
 CREATE VIEW __alkstore_jobs_by_claim AS
 SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
@@ -3627,46 +3817,48 @@ FROM json_each('{
     "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
     "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
     "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
-    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting",
+    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
     "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
     "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_batch_nested",
     "__alkstore_batch_queue", "__alkstore_child_parent", "__alkstore_dead_job_died", "__alkstore_dead_job_prune",
     "__alkstore_dead_job_queue_died", "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_job_2_alone",
     "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
-    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due"],
+    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due",
+    "__alkstore_status_parent", "__alkstore_status_prune"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys", "__alkstore_add_receipt",
     "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts",
-    "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_bury", "__alkstore_cancel",
-    "__alkstore_cancel_batch", "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar",
-    "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval",
-    "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option",
-    "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name",
-    "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_claim",
-    "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits",
-    "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_discard",
-    "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_erase_after",
-    "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings",
-    "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-    "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_held", "__alkstore_held_queues",
-    "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
-    "__alkstore_mark_batch", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of",
-    "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
-    "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
-    "__alkstore_prune_locks", "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+    "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel", "__alkstore_bury",
+    "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable", "__alkstore_charge_limit",
+    "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram",
+    "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name",
+    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
+    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
+    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
+    "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record",
+    "__alkstore_discard", "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
+    "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
+    "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
+    "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
+    "__alkstore_forget_status", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
+    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
+    "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch",
+    "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
+    "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone",
+    "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks",
+    "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
     "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_refuse_payload",
     "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_scan",
-    "__alkstore_save_schedule", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
-    "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+    "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks", "__alkstore_schedule_failed",
+    "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
     "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take",
     "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
     "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_batches",
     "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_out",
-    "alkstore_child_jobs", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claimed",
-    "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs",
-    "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events",
+    "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+    "alkstore_dead_jobs", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events",
     "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules",
     "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
     "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
@@ -3676,53 +3868,56 @@ FROM json_each('{
     "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule",
     "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
     "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
-    "alkstore_shared_limits", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
-    "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed",
-    "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
+    "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
+    "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_run",
+    "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+    "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
     "__alkstore_add_receipt_call", "__alkstore_admit_call", "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel",
     "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
-    "__alkstore_bury_call", "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call",
-    "__alkstore_cancel_job", "__alkstore_charge_limit_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
-    "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_interval_call",
-    "__alkstore_check_keys_call", "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
-    "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
-    "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
-    "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call",
-    "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_count_deleted_call",
-    "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_discard_call",
-    "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_enqueue_call",
-    "__alkstore_enqueue_check", "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
-    "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
-    "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call",
-    "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check",
+    "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call", "__alkstore_check_calendar_call",
+    "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
+    "__alkstore_check_interval_call", "__alkstore_check_keys_call", "__alkstore_check_limit_call", "__alkstore_check_name_call",
+    "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
+    "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
+    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
+    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+    "__alkstore_count_deleted_call", "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call",
+    "__alkstore_delete_record_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
+    "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+    "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call", "__alkstore_erase_setting_call",
+    "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call", "__alkstore_erase_window_call",
+    "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
+    "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
     "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
-    "__alkstore_forget_event_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call", "__alkstore_key_dead",
-    "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
-    "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call", "__alkstore_move_call", "__alkstore_move_to_call",
-    "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
-    "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
-    "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-    "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
-    "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
+    "__alkstore_forget_event_call", "__alkstore_forget_status_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
+    "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice",
+    "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call", "__alkstore_move_call",
+    "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call",
+    "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
+    "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
+    "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call",
+    "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
     "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
     "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
     "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
     "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
     "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_save_offset_call",
-    "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
-    "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
-    "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
-    "__alkstore_set_payload_limit_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
-    "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
-    "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
-    "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
-    "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call",
-    "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
-    "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+    "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_schedule_check",
+    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
+    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
+    "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call", "__alkstore_set_result_call",
+    "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack",
+    "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
+    "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call", "__alkstore_store_limit_call",
+    "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
+    "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
+    "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
+    "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }') kind, json_each(kind.value) name
 WHERE (kind.key, name.value) NOT IN (
   SELECT s.type, s.name FROM sqlite_schema s
@@ -3867,6 +4062,12 @@ ended(queue) AS (
   UNION ALL
   SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
 ),
+kept(queue) AS (
+  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
+  UNION ALL
+  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
+  FROM kept r WHERE r.queue IS NOT NULL
+),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
@@ -3940,7 +4141,10 @@ found(severity, finding, subject, since, detail, remedy) AS (
       SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
       FROM recorded r
       UNION ALL
-      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e)
+      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
+      UNION ALL
+      SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
+      FROM kept r)
     GROUP BY 1), __alkstore_clock
   WHERE since < now - 600
   UNION ALL
