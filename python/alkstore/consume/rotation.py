@@ -162,6 +162,8 @@ class Group:
         return max(self._allowance, self._taken) if self.is_shared(now) else _UNLIMITED
 
     def upcoming(self, now: float, paused: Container[str]) -> Iterable[Claimer]:
+        if self.refused and self.refused.queue in paused:  # it gets no poll to end the wait
+            self.refused = None
         queues: Iterable[Claimer] = [self.refused] if self.refused else self.due
         if self.new and not self.refused:
             lanes = (

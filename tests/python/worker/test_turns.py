@@ -236,3 +236,12 @@ def test_a_locked_tenant_keeps_its_turn_under_a_shared_limit_unless_it_stays_loc
         state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, {})
         heads.append(first.group.due[0])
     assert heads == [first] * 10 + [second]
+
+
+def test_a_refused_tenant_that_an_executor_pauses_does_not_hold_the_others(local):
+    state = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True)
+    first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
+    state._record_listing(listed, time.monotonic())
+    reply = ([], {first.queue: "shared_limit"}, {})
+    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, {})
+    assert state.rotation.upcoming(time.monotonic(), {first.queue}) == [second]
