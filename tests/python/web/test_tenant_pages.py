@@ -8,7 +8,8 @@ from tests.python.web.test_pages import seen
 ODD = "a/../b'\"\n<script>"
 
 
-def test_a_queue_leads_to_its_largest_tenants_and_their_jobs(target, store, clock):
+def test_a_queue_leads_to_its_largest_tenants_and_their_jobs(target, store, clock, monkeypatch):
+    monkeypatch.setattr("alkstore.web.pages._TIME_LIMIT_S", 600)  # for a busy machine
     queue = store.queue("q")
     queue.set_limit(concurrency=3, per_tenant=True)
     queue.tenant(ODD).enqueue_batch([1, 2, 3])

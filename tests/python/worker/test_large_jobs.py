@@ -10,7 +10,7 @@ import pytest
 
 from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
-from alkstore.consume import claimed_job, claimers
+from alkstore.consume import claimed_job, claimers, rotation
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
@@ -29,6 +29,7 @@ def small_budget(monkeypatch):
         postgres,
         claimed_job,
         claimers,
+        rotation,
         in_flight,
         dispatcher,
     ):
