@@ -2,18 +2,22 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+import asyncio
+from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from typing import Any
 
+from asgiref.sync import sync_to_async
 from django.db import DatabaseError, connections, transaction
 from django.utils.module_loading import import_string
 
+from ..calls import Operation
 from ..job import JobHandle
 from ..runner.dead_jobs import is_notice
 from ..runner.periodic import is_timer_job
 from ..testing import _drain, _sweep
 from . import store
+from .database import DjangoStore
 from .project import import_tasks_modules
 from .tasks import backends, queue_settings, queues, run
 
@@ -54,8 +58,19 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
 def _run(job: JobHandle[Any]) -> None:
     if not (is_timer_job(job) or is_notice(job)):
         import_string(job.payload["task"])  # a worker would only retry this, but a test should fail
+    if not is_timer_job(job):
+        job._bind(_JobStore())
     with _savepoints():
         run(job)
+
+
+class _JobStore(DjangoStore):
+    """Makes a job's methods async in an async task, as a worker does, on the test's connection."""
+
+    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
+        if asyncio._get_running_loop() is None:
+            return store._execute(describe)
+        return sync_to_async(store._execute)(describe)
 
 
 @contextmanager

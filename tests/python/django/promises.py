@@ -100,6 +100,15 @@ async def snooze_async(delay_s):
     raise Snooze(delay_s)
 
 
+@task
+async def count_async():
+    job = current_job()
+    await job.set_progress((await job.progress or 0) + 1)
+    if await job.progress < 2:
+        raise ConnectionError
+    await job.set_result("done")
+
+
 @task(takes_context=True)
 def flaky(context, failures):
     if context.attempt <= failures:
@@ -508,9 +517,17 @@ class HistoryHookAndDebounce(TestCase):
             assert run_tasks() == 2
         assert ["can loop forever" in line for line in logs.output] == [True]
 
+    @override_settings(ALKSTORE_HISTORY=60)
+    def test_an_async_task_awaits_the_methods_of_its_job(self):
+        job_id = int(count_async.enqueue().id)
+        run_tasks(fast_forward=True)
+        status = store.queue("default").get_status(job_id)
+        assert (status.state, status.progress, status.result) == ("succeeded", 2, "done")
+
     def test_an_async_hook_runs_in_its_own_queue(self):
         @on_dead(notice_queue="alerts")
         async def report_dead(dead):
+            assert await current_job().set_progress(1)
             await Order.objects.acreate(email=dead.last_error)
 
         assert run_tasks() == 0
