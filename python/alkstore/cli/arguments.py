@@ -151,13 +151,14 @@ def add_job(command: argparse.ArgumentParser) -> None:
 
 def selected_job(options: argparse.Namespace) -> tuple[str | None, int]:
     if options.job_id is None:  # argparse assigns a single argument to QUEUE
-        if (
-            options.outbox
-            or options.tenant is not None
-            or not re.fullmatch("-?[0-9]{1,99}", options.queue or "")
-        ):
-            options.usage_error("the following arguments are required: ID")
-        options.queue, options.job_id = None, int(options.queue)
+        missing = "the following arguments are required: ID"
+        if options.outbox or options.tenant is not None or options.queue is None:
+            options.usage_error(missing)
+        try:
+            job_id = int(options.queue)
+        except ValueError:
+            options.usage_error(f"{missing} ({options.queue!r} is not a job ID)")
+        options.queue, options.job_id = None, job_id
     queue = None if options.queue is None else queue_name(options)
     return queue, integer("job_id", options.job_id)
 

@@ -64,3 +64,12 @@ def test_an_application_can_enqueue_cancel_and_wait(capsys, roles, pg_url):
     assert run(capsys, "wait", *arguments, roles.create("viewer"))[0] == 5
     status, _, error = run(capsys, "wait", *arguments, roles.create("producer"))
     assert (status, "alkstore.grant_application" in error) == (1, True)
+
+
+@pytest.mark.parametrize("name", ["get", "wait"])
+def test_an_id_is_parsed_the_same_without_a_queue(command, queue, name):
+    job_id = succeed(queue, 1)
+    assert command(name, f"{job_id}\r", "--json") == command(name, job_id, "--json")
+    status, _, error = command(name, "#1")
+    assert status == 2
+    assert "'#1' is not a job ID" in error
