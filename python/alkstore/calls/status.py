@@ -12,42 +12,6 @@ from .rows import BATCH_COLUMNS, decode_payload, to_datetime
 R_co = TypeVar("R_co", covariant=True)
 
 
-class Progress(NamedTuple("Progress", [("remaining", int), ("dead", int), ("cancelled", int)])):
-    """The counts of a parent's direct children, as returned by `Queue.get_progress()`.
-
-    It unpacks and compares as the named tuple `(remaining, dead, cancelled)`.
-    """
-
-    remaining: int
-    """The number of live children. It is 0 once the parent has been acked or cancelled."""
-    dead: int
-    """The number of children that moved to the dead-letter queue and were not revived."""
-    cancelled: int
-    """The number of children that were cancelled."""
-    total: int = 0
-    """The number of children that were added to the batch."""
-    succeeded: int = 0
-    """The number of children that were acked."""
-    state: str | None = None
-    """`waiting`, `started`, `cancelling`, `dead`, `done`, `cancelled`, or None without a batch."""
-
-    def __repr__(self) -> str:
-        parts = (f"{name}={value!r}" for name, value in (self._asdict() | vars(self)).items())
-        return f"Progress({', '.join(parts)})"
-
-
-# pydantic 2.9 takes every annotation of a named tuple for one of its fields.
-Progress.__annotations__ = dict.fromkeys(Progress._fields, int)
-
-
-def to_progress(row: Sequence[Any] | None) -> Progress:
-    remaining, dead, cancelled, total, succeeded, state = row or (0, 0, 0, 0, 0, None)
-    # Programs poll until `remaining` is 0, and the counts of an ended batch never change.
-    progress = Progress(0 if state in ("done", "cancelled") else remaining, dead, cancelled)
-    vars(progress).update(total=total, succeeded=succeeded, state=state)
-    return progress
-
-
 @dataclass(frozen=True)
 class BatchStatus:
     """A parent's row of the view `batches`. Unlike `Progress`, it is serialized with all fields."""

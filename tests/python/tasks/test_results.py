@@ -2,6 +2,8 @@
 
 import asyncio
 import importlib
+import inspect
+import pickle
 import sys
 from contextlib import asynccontextmanager, closing, contextmanager, suppress
 from dataclasses import asdict, dataclass
@@ -336,3 +338,14 @@ def test_the_application_and_worker_grants_are_enough(roles):
         roles.owner.execute(f'REVOKE ALL ON FUNCTION alkstore.set_result FROM "{roles._made[0]}"')
         with pytest.raises(AlkstoreError, match=r"set_result.*grant_worker"):
             app.worker(burst=True, scheduler=False).run()
+
+
+def test_inspecting_a_job_does_not_use_its_store(store):
+    store.queue("q").enqueue(1)
+    job = store.queue("q").claim_one("w")
+    store.close()
+    assert ("id", job.id) in inspect.getmembers(job)
+
+
+def test_pickled_batch_counts_name_the_module_that_older_releases_have(app):
+    assert b"alkstore.job" in pickle.dumps(app.store.queue("q").get_progress(1))
