@@ -11,14 +11,14 @@ from importlib import import_module
 import django
 from django.conf import settings
 from django.core.management import CommandError, call_command
-from django.db import connection
+from django.db import connection, transaction
 from django.test import override_settings
 from django.utils import timezone, translation
 
 import alkstore
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.tasks import declared_settings, on_dead, run, task_options
+from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
 
 settings.configure(
     INSTALLED_APPS=["alkstore.django", "shop"],
@@ -104,6 +104,15 @@ async def snooze_async():
     raise alkstore.Snooze(3600)
 
 
+@task
+def checkpoint():
+    for number in (1, 2):
+        with transaction.atomic():
+            current_job().set_progress(number, tx=connection)
+            transaction.set_rollback(number == 2)
+    Order.objects.create(email=f"progress {current_job().progress}")
+
+
 def take_notes():
     notes = sorted(Order.objects.values_list("email", flat=True))
     Order.objects.all().delete()
@@ -138,6 +147,12 @@ def threads():
     assert timed_out.startswith("TimeoutError: the handler took longer than 0.2 s")
     assert left.startswith("SystemExit: 3")
     assert signal.getsignal(signal.SIGINT) is handler
+
+
+def progress():
+    checkpoint.enqueue()
+    call_command("alkstore_worker", "default", burst=True, scheduler=False)
+    assert take_notes() == ["progress 1"]
 
 
 def periodic():
@@ -225,6 +240,7 @@ if __name__ == "__main__":
     call_command("migrate", verbosity=0)
     for case in (
         threads,
+        progress,
         periodic,
         own_worker,
         processes,
