@@ -15,7 +15,10 @@ BEGIN
     SELECT j.id, j.created_at, j.queue, j.gated, CASE WHEN j.gated IS NULL THEN j.released ELSE 0 END AS earlier_attempts
     FROM alkstore._job j WHERE j.tracked
     UNION ALL
-    SELECT d.id, d.created_at, d.queue, NULL, 0 FROM alkstore._dead_job d WHERE d.id IN (SELECT l.parent_id FROM alkstore._child l)) p
+    -- Dead parents are looked up one by one, because calls are blocked meanwhile and there can be millions of dead jobs.
+    SELECT d.id, d.created_at, d.queue, NULL, 0
+    FROM (SELECT DISTINCT l.parent_id FROM alkstore._child l) i, LATERAL (
+      SELECT o.id, o.created_at, o.queue FROM alkstore._dead_job o WHERE o.id = i.parent_id OFFSET 0) d) p
   LEFT JOIN (SELECT l.parent_id, count(*) AS children FROM alkstore._child l GROUP BY l.parent_id) c ON c.parent_id = p.id
   LEFT JOIN alkstore._child o ON o.job_id = p.id
   WHERE p.gated OR c.children > 0

@@ -1,8 +1,10 @@
 """Every public parameter in seconds takes an int, a float or a timedelta."""
 
+import asyncio
 import inspect
 import math
 import pkgutil
+from contextlib import closing
 from datetime import UTC, date, datetime, timedelta
 from functools import partial
 from typing import get_origin, get_type_hints
@@ -49,6 +51,12 @@ def enqueue_task(declared, **options):
         app.task(lambda: None, name="t", **declared).using(**options).enqueue()
 
 
+def wait_for_job(is_async, **timeout_s):
+    with closing(App(":memory:")) as app:
+        task = app.task(lambda: None, name="t")
+        asyncio.run(task.await_job(1, **timeout_s)) if is_async else task.wait(1, **timeout_s)
+
+
 def calls(store):
     """A way to call each public function that has a duration, given only that duration."""
     queue = store.queue("q")
@@ -72,6 +80,9 @@ def calls(store):
         "JobHandle.retry": lambda **given: claimed(store).retry(**given),
         "Queue.set_limit": partial(store.queue("limited").set_limit, rate=1),
         "Outbox.set_limit": partial(store.outbox("limited").set_limit, rate=1),
+        "Queue.set_shared_limit": partial(store.queue("limited").set_shared_limit, rate=1),
+        "Queue.purge_history": queue.purge_history,
+        "Outbox.purge_history": store.outbox("o").purge_history,
         "Queue.set_history": queue.set_history,
         "Outbox.set_history": store.outbox("o").set_history,
         "Queue.reschedule": partial(queue.reschedule, 1),
@@ -89,6 +100,8 @@ def calls(store):
         "App.history": lambda **given: App(":memory:").history(**given),
         "App.task": lambda **given: enqueue_task(given),
         "Task.using": partial(enqueue_task, {}),
+        "Task.wait": partial(wait_for_job, False),
+        "Task.await_job": partial(wait_for_job, True),
     }
 
 

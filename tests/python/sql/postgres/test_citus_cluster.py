@@ -99,7 +99,7 @@ def test_a_locked_row_delays_only_its_own_job(site, operator, gate, call):
 def test_an_erased_tenant_is_in_no_table(cluster):
     with cluster.installed() as site, site.open("operator") as store:
         erasure.populate(store, "acme", "acme's secret")
-        assert store.queue("reports").purge_history(0) == 1
+        assert store.queue("reports").purge_history(0) == 2  # an attempt and its status
         store.erase_tenant("acme")
         assert erasure.search(site.owner, "acme", site.schema) == []
 

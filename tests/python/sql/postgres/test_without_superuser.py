@@ -75,7 +75,8 @@ def managed_server():
 def test_an_administrator_installs_grants_upgrades_and_uninstalls():
     earlier = releases.installer("0.4.1", "postgres")
     run("admin", documented("CREATE ROLE alkstore_owner").replace(INSTALL, earlier))
-    run("admin", documented("CREATE ROLE shop").replace("LOGIN", "LOGIN PASSWORD 'secret'"))
+    grants = documented("CREATE ROLE website").replace("LOGIN", "LOGIN PASSWORD 'secret'")
+    run("admin", re.sub(".*website.*", "", grants))  # 0.4.1 has no grant_application
     assert run("shop", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
 
     alkstore.install(url("admin"))
