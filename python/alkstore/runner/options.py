@@ -36,6 +36,8 @@ class Options(NamedTuple):
     log_level: str | None
     health: tuple[str, int] | None = None
     worker_id: str | None = None
+    max_memory_mb: int | None = None
+    cleanup_s: float | None = None
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -66,6 +68,19 @@ def add_options(parser: ArgumentParser) -> None:
         type=_count,
         metavar="N",
         help="replace a child process after this many jobs (default: never)",
+    )
+    parser.add_argument(
+        "--max-memory-mb",
+        type=_count,
+        metavar="N",
+        help="replace a child process that uses more than N MiB after a job (default: no limit)",
+    )
+    parser.add_argument(
+        "--cleanup-s",
+        type=duration,
+        metavar="DURATION",
+        help="how long a task that is stopped may clean up before its child process is killed "
+        "(default: 3s)",
     )
     parser.add_argument(
         "--start-timeout-s",
@@ -162,10 +177,15 @@ def read_options(parsed: Mapping[str, Any]) -> Options:
             f"--concurrency {options.concurrency} conflicts with --processes {options.processes}: "
             "each process runs one job at a time, so pass only one of them"
         )
-    if options.max_jobs_per_process and not options.processes:
-        raise InvalidOption(
-            "--max-jobs-per-process applies only to child processes: add --processes N"
-        )
+    for flag, value in (
+        ("--max-jobs-per-process", options.max_jobs_per_process),
+        ("--max-memory-mb", options.max_memory_mb),
+        ("--cleanup-s", options.cleanup_s),
+    ):
+        if value is not None and not options.processes:
+            raise InvalidOption(f"{flag} applies only to child processes: add --processes N")
+    if options.cleanup_s is not None:
+        seconds("--cleanup-s", options.cleanup_s, or_zero=True)
     if options.timeout_s is not None:
         seconds("--timeout-s", options.timeout_s)
     seconds("--drain-s", options.drain_s, or_zero=True)

@@ -120,6 +120,8 @@ def _create_worker(
         concurrency=options.concurrency or options.processes or 1,
         processes=options.processes,
         max_jobs_per_process=options.max_jobs_per_process,
+        max_memory_mb=options.max_memory_mb,
+        cleanup_s=options.cleanup_s,
         start_timeout_s=options.start_timeout_s,
         initializer=partial(_prepare_process, load, options) if options.processes else None,
         lifespan=application.lifespan and _open_loaded_lifespan,

@@ -7,6 +7,7 @@ the database. `Heartbeats` extends the claims meanwhile.
 
 from ..job import Handler
 from .handlers import HandlerLookup, Route
+from .interrupted import JobInterrupted
 from .worker import Worker
 
-__all__ = ["Handler", "HandlerLookup", "Route", "Worker"]
+__all__ = ["Handler", "HandlerLookup", "JobInterrupted", "Route", "Worker"]

@@ -22,6 +22,9 @@ class Route:
         InvalidOption: `timeout_s` is not a positive duration.
     """
 
+    # Called in the worker's process, with the job and the cause, if a child ends during the job.
+    _on_killed: Callable[[JobHandle[Any], BaseException], object] | None = None
+
     def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:
         self.handler: Any = validate_handler(handler)
         self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
@@ -31,6 +34,7 @@ class Route:
         """Return a copy. Inspecting the handler again would cost as much as a short job."""
         copy = object.__new__(Route)
         copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async
+        copy._on_killed = self._on_killed
         return copy
 
 

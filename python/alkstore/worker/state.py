@@ -51,6 +51,8 @@ class Settings(Protocol):
     tenants: bool
     processes: int | None
     max_jobs_per_process: int | None
+    max_memory_mb: int | None
+    cleanup_s: float
     start_timeout_s: float | None
     initializer: Callable[[], object] | None
     lifespan: Lifespan | None
@@ -77,6 +79,7 @@ class Shutdown:
         self._settings = settings
         self._requested_at = inf  # by the worker itself, which must not set the caller's token
         self._forced_at = inf
+        self.skips_cleanup = False  # True if busy child processes must be killed at once
         self.lifespan = LifespanScope(settings.lifespan, stop)
         self.error: BaseException | None = None  # what `run()` raises afterward
 

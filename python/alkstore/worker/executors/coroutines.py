@@ -10,7 +10,7 @@ import sys
 import threading
 import time
 from collections import Counter, deque
-from collections.abc import Callable, Collection, Iterator
+from collections.abc import Awaitable, Callable, Collection, Iterator
 from concurrent.futures import Future, ThreadPoolExecutor, wait
 from contextlib import contextmanager, nullcontext, suppress
 from contextvars import Context, ContextVar, copy_context
@@ -377,6 +377,18 @@ async def in_thread(function: Callable[[], T]) -> T:
         threads = _threads_without_worker(os.getpid())
     call = threads.add(partial(copy_context().run, function), may_wait=False)
     result: T = await asyncio.wrap_future(call)
+    return result
+
+
+# Set in a child process, where only the main thread can be interrupted.
+in_main_thread: ContextVar[Callable[[Callable[[], Any]], Awaitable[Any]]] = ContextVar(
+    "alkstore.in_main_thread"
+)
+
+
+async def in_task_thread(function: Callable[[], T]) -> T:
+    """Like `in_thread`, for the body of a sync task, which a child process can then interrupt."""
+    result: T = await in_main_thread.get(in_thread)(function)
     return result
 
 

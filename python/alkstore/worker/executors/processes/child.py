@@ -16,6 +16,7 @@ import threading
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from contextvars import Context, copy_context
 from functools import cached_property, partial
+from math import ceil
 from multiprocessing import spawn
 from traceback import format_exc, format_exception_only
 from typing import TYPE_CHECKING, Any, ClassVar
@@ -29,12 +30,17 @@ from ...handlers import Routes
 from ...lifespan import LifespanScope
 from ...outcomes import REJECTED_ERROR, Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
 from ..base import exit_forked_child, is_from_signal
+from .interruption import Interruptions
+from .memory import resident_mb
 from .messages import (
     ACK,
     ENCODED_ACK,
     HEADER,
+    RECEIPT_BYTE,
+    SHARED_BYTES,
     Finished,
     LifespanEnded,
+    OverMemoryLimit,
     Ready,
     Returned,
     Settling,
@@ -58,7 +64,8 @@ class _Channel:
 
     current: _Channel | None = None  # set in a child process
 
-    def __init__(self, descriptor: int) -> None:
+    def __init__(self, descriptor: int, interruptions: Interruptions) -> None:
+        self._interruptions = interruptions
         self._socket = socket.socket(fileno=descriptor)
         self._socket.set_inheritable(False)
         self._reader = self._socket.makefile("rb")
@@ -72,8 +79,11 @@ class _Channel:
     def send(self, message: object) -> None:
         if not self.is_forked():
             data = ENCODED_ACK if message is ACK else encode(message)
-            with self._lock, suppress(ConnectionError):  # the watchdog deals with a dead worker
-                self._socket.sendall(data)
+            self._interruptions.shield(self._write, data)  # half a message would corrupt the rest
+
+    def _write(self, data: bytes) -> None:
+        with self._lock, suppress(ConnectionError):  # the watchdog deals with a dead worker
+            self._socket.sendall(data)
 
     def next_size(self) -> int:
         """Wait for a message and return its size, or return 0 if there will be no more."""
@@ -87,14 +97,15 @@ class _Channel:
 
 
 def main(descriptor: int, receipt_descriptor: int) -> None:
-    receipt = mmap.mmap(receipt_descriptor, 1)
+    receipt = mmap.mmap(receipt_descriptor, SHARED_BYTES)
     os.set_inheritable(receipt_descriptor, False)
     # The stacks follow the receipt. This works even while a handler holds the GIL.
-    os.lseek(receipt_descriptor, 1, os.SEEK_SET)
+    os.lseek(receipt_descriptor, SHARED_BYTES, os.SEEK_SET)
     faulthandler.register(DUMP_SIGNAL, receipt_descriptor, chain=True)
-    channel = _Channel.current = _ChildJob.channel = _Channel(descriptor)
+    interruptions = Interruptions(receipt)
+    channel = _Channel.current = _ChildJob.channel = _Channel(descriptor, interruptions)
     with default_signals_in_children(), ExitStack() as cleanup:
-        child = _Child(channel, cleanup)
+        child = _Child(channel, interruptions, cleanup)
         if not (size := channel.next_size()):
             return
         try:
@@ -103,11 +114,15 @@ def main(descriptor: int, receipt_descriptor: int) -> None:
             summary = "".join(format_exception_only(error)).strip()
             channel.send(StartFailed(f"{summary}\n{format_exc().rstrip()}", _is_transient(error)))
             return
+        interruptions.listen()
+        child.check_memory()
         channel.send(Ready(os.getpid()))
         while child.is_usable() and (size := channel.next_size()):
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
-            receipt[0] = 1
-            channel.send(child.run(decode_job(channel.read(size))))
+            receipt[RECEIPT_BYTE] = 1
+            finished = child.run(decode_job(channel.read(size)))
+            child.check_memory()
+            channel.send(finished)
 
 
 def _is_transient(error: BaseException) -> bool:
@@ -135,7 +150,8 @@ def refuse_in_child() -> None:
 
 
 class _Child:
-    def __init__(self, channel: _Channel, cleanup: ExitStack) -> None:
+    def __init__(self, channel: _Channel, interruptions: Interruptions, cleanup: ExitStack) -> None:
+        self._interruptions = interruptions
         self._channel = channel
         self._cleanup = cleanup
         self._is_signalled = False  # since the current job started
@@ -156,6 +172,7 @@ class _Child:
             check_result(initializer())
         self._routes = Routes(pickle.loads(setup.handlers), setup.timeout_s)
         self._store = self._cleanup.enter_context(pickle.loads(setup.store)())
+        self._max_memory_mb = setup.max_memory_mb
         self._tracebacks = setup.tracebacks
         self._lifespan = LifespanScope(pickle.loads(setup.lifespan))
         self._lifespan.on_early_end = partial(self._channel.send, LifespanEnded())
@@ -172,6 +189,10 @@ class _Child:
         """False if a handler has closed the loop, and with it the resources of the lifespan."""
         return "_loop" not in vars(self) or not self._loop.is_closed()
 
+    def check_memory(self) -> None:
+        if self._max_memory_mb and (size_mb := resident_mb()) > self._max_memory_mb:
+            self._channel.send(OverMemoryLimit(ceil(size_mb)))
+
     def run(self, fields: dict[str, Any]) -> Finished:
         job = object.__new__(_ChildJob)
         vars(job).update(fields, _store=self._store)
@@ -187,7 +208,8 @@ class _Child:
         if not route._is_async:
             if "asyncio" in sys.modules:
                 self._loop.restore_current()
-            return context.run(route.handler, job)
+            handle = partial(context.run, route.handler, job)
+            return self._interruptions.call(job, route.timeout_s, handle)
         job._bind(self._async_store)
         call = self._loop.call(route, job, lambda stack: self._channel.send(TimedOut(stack)))
         return context.run(self._loop.run, call)
@@ -195,6 +217,17 @@ class _Child:
     def _finish(self, job: _ChildJob, error: BaseException | None) -> Finished:
         if self._channel.is_forked():
             exit_forked_child(ClaimedJob(job, 0.0), error)
+        raised = self._interruptions.raised
+        if job._timeout is None and (raised or ("_loop" in vars(self) and self._loop.is_stopped)):
+            if isinstance(error, Exception):
+                message = "%s: the handler raised an exception during its cleanup"
+                log.warning(message, ClaimedJob(job, 0.0), exc_info=error)
+            return Finished("release", is_stopped=True)
+        if raised and job._timeout:  # even if the handler has caught the interruption
+            cause = job._timeout.__context__ if error is job._timeout else error
+            error = job._timeout
+            error.__cause__ = cause or raised
+            error.__traceback__ = error.__traceback__ or raised.__traceback__
         if self._lifespan.has_ended_early():
             self._channel.send(LifespanEnded())  # the loop may have stopped before it could do so
             if error is not None:
@@ -216,7 +249,7 @@ class _Child:
     def _loop(self) -> Loop:
         from .loop import Loop  # importing asyncio is slow
 
-        return self._cleanup.enter_context(closing(Loop()))
+        return self._cleanup.enter_context(closing(Loop(self._interruptions)))
 
     @cached_property
     def _async_store(self) -> Any:
@@ -236,7 +269,8 @@ class _ChildJob(JobHandle[Any]):
 
     def _end_time_limit(self) -> None:
         super()._end_time_limit()
-        self.channel.send(Returned())
+        if self._timeout is None:
+            self.channel.send(Returned())
 
     def _report_settled(self, name: str, succeeded: bool) -> bool:
         if succeeded:

@@ -8,10 +8,8 @@ import pickle
 import select
 import threading
 import time
-from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager, suppress
-from dataclasses import dataclass
 from math import inf
 from multiprocessing import spawn
 
@@ -20,6 +18,7 @@ from ....engines.sqlite.engine import SqliteEngine
 from ....errors import AlkstoreError, InvalidOption
 from ....target.sqlite import MEMORY
 from ...handlers import Route
+from ...interrupted import JobInterrupted, Reason
 from ...outcomes import (
     Outcome,
     outcome_of,
@@ -37,6 +36,7 @@ from .messages import (
     Finished,
     LifespanEnded,
     Logged,
+    OverMemoryLimit,
     Ready,
     Returned,
     Settling,
@@ -48,18 +48,16 @@ from .messages import (
     log_levels,
 )
 from .process import ChildProcess, Exited
+from .submissions import Submission, Submissions
 
 _STARTUP_CHECK_S = 0.1
 # SIGKILL is not instant: a process may have much memory to free, or be waiting for a disk.
 _KILL_TIMEOUT_S = 3.0
 
-Wake = Callable[[], None]  # interrupts the thread of one slot
-
 log = logging.getLogger("alkstore")
 
 EXIT_TIMEOUT_S = 3.0  # how long an idle child may take to exit before it is killed
 _LIFESPAN_EXIT_TIMEOUT_S = 10.0  # the same with a lifespan, unless the drain period ends earlier
-_CLEANUP_TIMEOUT_S = 2.0  # for an async handler and its child, after the time limit
 _PROBE_INTERVAL_S = 1.0
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
 _MAX_LOST_LIFESPANS = 3  # or when this many lose their lifespan without finishing a job
@@ -112,7 +110,7 @@ class ProcessExecutor(base.Executor):
                 thread.join(max(0.0, deadline - time.monotonic()))
 
     def submit(self, claimed: ClaimedJob, route: Route) -> None:
-        self._submissions.add(Submission(claimed, route.timeout_s, route._is_async))
+        self._submissions.add(Submission(claimed, route))
 
     def cancel(self, claimed: ClaimedJob) -> None:
         self._submissions.cancel(claimed)
@@ -124,7 +122,7 @@ class ProcessExecutor(base.Executor):
 
     def cancel_all(self) -> None:
         self._submissions.close()
-        self._submissions.wait_until_finished(_KILL_TIMEOUT_S)
+        self._submissions.wait_until_finished(self._settings.cleanup_s + _KILL_TIMEOUT_S)
 
 
 def setup_for(settings: Settings) -> Setup:
@@ -153,6 +151,7 @@ def setup_for(settings: Settings) -> Setup:
         log_levels=log_levels(),
         tracebacks=settings.tracebacks,
         timeout_s=settings.timeout_s,
+        max_memory_mb=settings.max_memory_mb,
     )
 
 
@@ -164,109 +163,6 @@ def _pickled(description: str, value: object) -> bytes:
             f"invalid_option: {description} cannot be sent to a child process, because it cannot "
             f"be pickled ({error}): use a function that is defined at the top level of a module"
         ) from error
-
-
-@dataclass
-class Submission:
-    claimed: ClaimedJob
-    timeout_s: float | None
-    is_async: bool
-    is_cancelled: bool = False
-    is_started: bool = False  # True once a child has received the job
-    wake: Wake | None = None  # of the slot that has taken it
-
-
-class Submissions:
-    """A job waits here until a slot takes it. It is released if no child is ready for it.
-
-    `on_handlers` is told the number of ready children, and how many jobs they have left in all.
-    """
-
-    def __init__(
-        self, on_outcome: Callable[[Outcome], None], on_handlers: Callable[[int, float], None]
-    ) -> None:
-        self._on_outcome = on_outcome
-        self._on_handlers = on_handlers
-        self._changed = threading.Condition()  # guards the attributes below
-        self.is_closed = False
-        self._waiting: deque[Submission] = deque()
-        self._unfinished: dict[ClaimedJob, Submission] = {}
-        self._slots: set[Wake] = set()
-        self._jobs_left: dict[Wake, float] = {}  # of the slots whose child is ready
-        self._idle: dict[Wake, None] = {}  # an ordered set
-
-    def register(self, wake: Wake) -> None:
-        with self._changed:
-            self._slots.add(wake)
-
-    def unregister(self, wake: Wake) -> None:
-        """After this returns, `wake` is not called again."""
-        with self._changed:
-            self._slots.remove(wake)
-            self._idle.pop(wake, None)
-
-    def add(self, submission: Submission) -> None:
-        with self._changed:
-            self._unfinished[submission.claimed] = submission
-            self._waiting.append(submission)
-            self._offer()
-
-    def take(self, wake: Wake) -> Submission | None:
-        """Return the next job. If there is none, `wake` may be called when one arrives."""
-        with self._changed:
-            if not self._waiting:
-                self._idle[wake] = None
-                return None
-            self._idle.pop(wake, None)
-            submission = self._waiting.popleft()
-            submission.wake = wake
-            return submission
-
-    def set_jobs_left(self, wake: Wake, jobs: float) -> None:
-        """Record how many more jobs a slot's child will run. With 0, the child is not ready."""
-        with self._changed:
-            if self._jobs_left.get(wake, 0) == jobs:
-                return
-            self._jobs_left[wake] = jobs
-            if not jobs:
-                del self._jobs_left[wake]
-                self._idle.pop(wake, None)
-            self._on_handlers(len(self._jobs_left), sum(self._jobs_left.values()))
-            self._offer()
-
-    def finish(self, outcome: Outcome) -> None:
-        self._on_outcome(outcome)
-        with self._changed:
-            del self._unfinished[outcome.claimed]
-            if self.is_closed:
-                self._changed.notify_all()
-
-    def cancel(self, claimed: ClaimedJob) -> None:
-        with self._changed:
-            if submission := self._unfinished.get(claimed):
-                submission.is_cancelled = True
-                if submission.wake:
-                    submission.wake()
-
-    def close(self) -> None:
-        """Make the slots kill the running handlers, release the other jobs, and end."""
-        with self._changed:
-            self.is_closed = True
-            for wake in self._slots:
-                wake()
-
-    def wait_until_finished(self, timeout_s: float) -> None:
-        """After `close`, wait for the outcomes of all jobs."""
-        with self._changed:
-            self._changed.wait_for(lambda: not self._unfinished, timeout_s)
-
-    def _offer(self) -> None:
-        """Wake an idle slot for the waiting jobs, or release them if a child has just ended."""
-        if self._waiting and self._idle:
-            wake, _ = self._idle.popitem()
-            wake()
-        while self._waiting and not self._jobs_left:
-            self.finish(Outcome(self._waiting.pop().claimed, "release"))
 
 
 class HandlerStack(Exception):
@@ -290,6 +186,7 @@ class Slot:
         self._submissions = submissions
         self._current: Submission | None = None
         self._deaths_at_start = 0
+        self._has_warned_of_size = False
         self._lost_lifespans = 0  # since a job last finished
         self._transient_retries = 3.0  # unlimited once a child has started
         self._interrupt, self._interrupter = os.pipe()
@@ -375,6 +272,7 @@ class Slot:
                 case Ready(pid):
                     child.pid, self.able_at = pid, time.monotonic()
                     self._deaths_at_start, self._transient_retries = 0, inf
+                    self._check_size_at_start(child)
                     return True
                 # A replacement outlasts an outage. For a first child, the URL may just be wrong.
                 case StartFailed(reason, is_transient=True) if self._transient_retries > 0:
@@ -393,6 +291,18 @@ class Slot:
                     break
         return False
 
+    def _check_size_at_start(self, child: ChildProcess) -> None:
+        """A child that is too large still gets a job, because its replacement would be too."""
+        if child.excessive_mb and not self._has_warned_of_size:
+            self._has_warned_of_size = True
+            log.warning(
+                "a child process uses %d MiB before its first job, so it will be replaced after "
+                "every job: raise the memory limit of %d MiB",
+                child.excessive_mb,
+                self._settings.max_memory_mb,
+            )
+        child.excessive_mb = 0
+
     def _serve(self, child: ChildProcess) -> int:
         """Run jobs until the child has ended or is due to exit, and return their number."""
         jobs, jobs_left = 0, self._max_jobs
@@ -403,8 +313,12 @@ class Slot:
                 jobs += submission.is_started
                 if outcome.call != "release":
                     self._lost_lifespans = 0
+                if child.excessive_mb and not child.exited:
+                    message = "%s: the child process has grown to %d MiB; replacing it"
+                    log.info(message, submission.claimed, child.excessive_mb)
+                is_last = child.exited or child.has_lost_lifespan or child.excessive_mb
                 # This comes first, because an outcome makes the worker start its next job.
-                jobs_left = 0 if child.exited or child.has_lost_lifespan else self._max_jobs - jobs
+                jobs_left = 0 if is_last else self._max_jobs - jobs
                 self._submissions.set_jobs_left(self._wake, jobs_left)
                 self._finish(outcome)
                 is_idle = not submission.is_started and not self._must_stop(submission)
@@ -426,39 +340,78 @@ class Slot:
             return outcome_of_failure(
                 claimed, "the worker has no memory to send the payload to a child"
             )
-        deadline = time.monotonic() + (submission.timeout_s or inf)
-        deadline += _CLEANUP_TIMEOUT_S * submission.is_async
-        is_killed, awaiting = False, ""
-        while not isinstance(end := self._receive(child, deadline), Finished | Exited):
-            if isinstance(end, TimedOut):
-                awaiting, deadline = end.stack, time.monotonic() + _CLEANUP_TIMEOUT_S
-            if isinstance(end, Returned) and not awaiting:
-                deadline = inf
-            if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:
-                # The handler may be waiting for a background task that no longer exists.
-                deadline = min(deadline, time.monotonic() + drain_s + _CLEANUP_TIMEOUT_S)
-            if submission.is_cancelled and (claimed.job._is_settling or child.has_unread(Settling)):
-                submission.is_cancelled = False  # the handler itself has ended the claim
-            if not child.exited and (self._must_stop(submission) or time.monotonic() >= deadline):
-                if not self._must_stop(submission):
-                    child.dump_stacks()
-                child.kill()
-                is_killed = True
-        if awaiting:  # cancelling a handler does not end its threads and subprocesses
-            child.request_exit()
-            while not (child.exited or self._must_stop(submission)) and time.monotonic() < deadline:
-                self._receive(child, deadline)
-            child.kill()
+        end, reason, awaiting = self._wait_for_handler(child, submission)
         submission.is_started = child.take_receipt()
         if isinstance(end, Finished):
+            if end.is_stopped:
+                return _outcome_of_stop(claimed, reason)
             return self._outcome_of_handler(submission, end)
         if not submission.is_started:
             return Outcome(claimed, "release")
+        error: BaseException = ChildProcessError(f"the handler's process {end}")
         if child.has_lost_lifespan:
-            return outcome_without_lifespan(claimed)
-        if is_killed:
-            return self._outcome_of_kill(submission, awaiting + child.stacks)
-        return outcome_of_failure(submission.claimed, f"the handler's process {end}")
+            error, outcome = JobInterrupted("shutdown"), outcome_without_lifespan(claimed)
+        elif reason is None:
+            outcome = outcome_of_failure(claimed, str(error))
+        elif reason == "timeout":
+            error, stacks = timeout_error(submission.route.timeout_s or 0), awaiting + child.stacks
+            error.__cause__ = HandlerStack(f"\n{stacks}") if stacks else None
+            outcome = outcome_of(claimed, error, self._settings.tracebacks)
+        else:
+            error, outcome = JobInterrupted(reason), _outcome_of_stop(claimed, reason)
+        _report_kill(submission, error)
+        return outcome
+
+    def _wait_for_handler(
+        self, child: ChildProcess, submission: Submission
+    ) -> tuple[Finished | Exited, Reason | None, str]:
+        """Return how the job ended, why it was stopped, and where a timed-out coroutine was."""
+        job, route, cleanup_s = submission.claimed.job, submission.route, self._settings.cleanup_s
+        limit_at, kill_at = time.monotonic() + (route.timeout_s or inf), inf
+        if route._is_async:  # the child reports the time limit, unless its loop is blocked
+            limit_at, kill_at = inf, limit_at + cleanup_s
+        reason: Reason | None = None
+        awaiting = ""
+        while not isinstance(
+            end := self._receive(child, min(limit_at, kill_at)), Finished | Exited
+        ):
+            now = time.monotonic()
+            if isinstance(end, TimedOut):
+                awaiting, limit_at = end.stack, inf if reason else now
+            if isinstance(end, Returned) and reason in (None, "timeout"):
+                reason, limit_at, kill_at = reason if child.exited else None, inf, inf
+            if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:
+                # The handler may be waiting for a background task that no longer exists.
+                kill_at = min(kill_at, now + drain_s + cleanup_s)
+            if submission.is_cancelled and (job._is_settling or child.has_unread(Settling)):
+                submission.is_cancelled = False  # the handler itself has ended the claim
+            if child.exited:
+                continue
+            if reason is None and (reason := self._reason_to_stop(submission, now >= limit_at)):
+                may_clean_up = cleanup_s and not self._shutdown.skips_cleanup
+                is_cleaning_up = may_clean_up and child.interrupt(reason)
+                limit_at, kill_at = inf, now + cleanup_s if is_cleaning_up else now
+            if now >= kill_at or (reason and self._shutdown.skips_cleanup):
+                if child.is_interrupted and now >= kill_at:
+                    message = "%s: the handler did not stop in %g s; killing its process"
+                    log.warning(message, submission.claimed, cleanup_s)
+                if (reason := reason or "timeout") == "timeout":
+                    child.dump_stacks()
+                child.kill()
+        if child.is_interrupted:  # its state is unknown, and its threads and subprocesses run on
+            child.request_exit()
+            kill_at = min(kill_at, self.exit_deadline(time.monotonic()))
+            while not (child.exited or self._shutdown.skips_cleanup) and time.monotonic() < kill_at:
+                self._receive(child, kill_at)
+            child.kill()
+        return end, reason, awaiting
+
+    def _reason_to_stop(self, submission: Submission, is_overdue: bool) -> Reason | None:
+        if submission.is_cancelled:
+            return "cancelled"
+        if is_overdue:
+            return "timeout"
+        return "shutdown" if self._submissions.is_closed else None
 
     def _must_stop(self, submission: Submission) -> bool:
         return submission.is_cancelled or self._submissions.is_closed
@@ -468,15 +421,6 @@ class Slot:
             # The signal has probably ended one of the handler's subprocesses.
             return released_at_shutdown(submission.claimed)
         return Outcome(submission.claimed, finished.call, finished.error, finished.delay_s)
-
-    def _outcome_of_kill(self, submission: Submission, stacks: str) -> Outcome:
-        if submission.is_cancelled:
-            return outcome_of_lost_claim(submission.claimed)
-        if self._submissions.is_closed or submission.timeout_s is None:
-            return released_at_shutdown(submission.claimed)
-        error = timeout_error(submission.timeout_s)
-        error.__cause__ = HandlerStack(f"\n{stacks}") if stacks else None
-        return outcome_of(submission.claimed, error, self._settings.tracebacks)
 
     def _finish(self, outcome: Outcome) -> None:
         self._current = None
@@ -510,6 +454,8 @@ class Slot:
                 messages.emit(message)
         elif isinstance(message, LifespanEnded):
             child.has_lost_lifespan = True
+        elif isinstance(message, OverMemoryLimit):
+            child.excessive_mb = message.size_mb
         elif isinstance(message, Settling) and self._current:
             claimed = self._current.claimed
             if claimed.key == (message.job_id, message.attempt):
@@ -517,6 +463,19 @@ class Slot:
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message
+
+
+def _outcome_of_stop(claimed: ClaimedJob, reason: Reason | None) -> Outcome:
+    return (outcome_of_lost_claim if reason == "cancelled" else released_at_shutdown)(claimed)
+
+
+def _report_kill(submission: Submission, error: BaseException) -> None:
+    if on_killed := submission.route._on_killed:
+        try:
+            on_killed(submission.claimed.job, error)
+        except BaseException:
+            message = "%s: the end of the handler's process could not be reported"
+            log.warning(message, submission.claimed, exc_info=True)
 
 
 def _log_idle_death(exited: Exited) -> None:

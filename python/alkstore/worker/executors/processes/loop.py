@@ -3,20 +3,28 @@
 from __future__ import annotations
 
 import asyncio
-from collections.abc import Callable, Coroutine
-from contextlib import suppress
+import threading
+from collections.abc import Callable, Coroutine, Iterator
+from contextlib import contextmanager, suppress
+from contextvars import copy_context
+from functools import partial
 from traceback import StackSummary
 from typing import Any
 
 from ....job import JobHandle
 from ...handlers import Route
 from ...outcomes import timeout_error
+from ..coroutines import in_main_thread, in_thread
+from .interruption import Interruptions
 
 
 class Loop:
     """It is not the thread's current loop, so a sync handler cannot close it by accident."""
 
-    def __init__(self) -> None:
+    def __init__(self, interruptions: Interruptions) -> None:
+        self.is_stopped = False  # True once a handler has been cancelled
+        self._interruptions = interruptions
+        self._sync_call: tuple[Callable[[], object], asyncio.Future[object]] | None = None
         self._runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
         self._loop: asyncio.AbstractEventLoop | None = None  # created on first use
         self._spare: asyncio.AbstractEventLoop | None = None  # for sync handlers
@@ -37,35 +45,80 @@ class Loop:
         finished: list[None] = []  # task.done() could leave the stop pending for the next run
         task.add_done_callback(lambda _: finished.append(loop.stop()))
         while not finished:
-            with suppress(SystemExit, KeyboardInterrupt):  # the task that raised it has kept it
-                loop.run_forever()
+            _run_until_stopped(loop)
+            if self._sync_call:
+                self._make_sync_call(*self._sync_call)
         return task.result()
 
     async def call(
         self, route: Route, job: JobHandle[Any], on_timeout: Callable[[str], None]
     ) -> object:
-        """Await a handler. At its time limit, pass its stack to `on_timeout` and cancel it."""
+        """Await a handler, and cancel it at the worker's request or at its time limit.
+
+        At the time limit, `on_timeout` first receives the handler's stack.
+        """
+        loop, task, interruptions = (
+            asyncio.get_running_loop(),
+            asyncio.current_task(),
+            self._interruptions,
+        )
+        in_main_thread.set(partial(self._in_main_thread, job, route.timeout_s))
         handling = route.handler(job)
-        if route.timeout_s is None:
-            return await handling
 
-        def expire(task: asyncio.Task[Any], error: TimeoutError) -> None:
-            if job._is_timed:
+        def cancel() -> None:
+            # A sync call gets JobInterrupted instead, and no cleanup is interrupted again.
+            is_due = job._timeout or interruptions.reason()
+            if task and is_due and not (self._sync_call or self.is_stopped or interruptions.raised):
+                self.is_stopped = task.cancel()
+
+        def expire(timeout_s: float) -> None:
+            if job._is_timed and not interruptions.reason():
+                job._time_out(timeout_error(timeout_s))
                 on_timeout(_stack_of(handling))
-                job._time_out(error)
-                task.cancel()
+                cancel()
 
-        task, timeout = asyncio.current_task(), timeout_error(route.timeout_s)
-        assert task is not None
-        timer = task.get_loop().call_later(route.timeout_s, expire, task, timeout)
+        timer = route.timeout_s and loop.call_later(route.timeout_s, expire, route.timeout_s)
+        interruptions.on_signal = partial(loop.call_soon_threadsafe, cancel)
+        if interruptions.reason():
+            loop.call_soon(cancel)
         try:
             return await handling
         except asyncio.CancelledError as error:
             if job._timeout is None:
                 raise
-            raise timeout from error
+            raise job._timeout from error
         finally:
-            timer.cancel()
+            interruptions.on_signal = None
+            if timer:
+                timer.cancel()
+
+    async def _in_main_thread(
+        self, job: JobHandle[Any], timeout_s: float | None, function: Callable[[], object]
+    ) -> object:
+        """Have `run` call a sync task outside the loop."""
+        loop = asyncio.get_running_loop()
+        if loop is not self._loop or self._sync_call:  # a task is running another task inline
+            return await in_thread(function)
+        function, future = partial(copy_context().run, function), loop.create_future()
+        self._sync_call = partial(self._interruptions.call, job, timeout_s, function), future
+        loop.stop()
+        return await future
+
+    def _make_sync_call(self, call: Callable[[], object], future: asyncio.Future[object]) -> None:
+        """The loop moves to a thread meanwhile, because middleware and the call may rely on it."""
+        try:
+            self.restore_current()
+            with _running_in_thread(future.get_loop()):
+                report = partial(future.set_result, call())
+        except StopIteration:  # a future cannot carry it
+            report = partial(future.set_exception, RuntimeError("the call raised StopIteration"))
+        except BaseException as error:
+            report = partial(future.set_exception, error)
+        self._sync_call = None
+        if not future.cancelled():
+            report()
+        if self._interruptions.on_signal:  # for a signal that came just after the call
+            self._interruptions.on_signal()
 
     def restore_current(self) -> None:
         """Replace the thread's current loop if an earlier sync handler closed or removed it."""
@@ -75,6 +128,28 @@ class Loop:
         if self._spare is None or self._spare.is_closed():
             self._spare = asyncio.new_event_loop()
         asyncio.set_event_loop(self._spare)
+
+
+def _run_until_stopped(loop: asyncio.AbstractEventLoop) -> None:
+    with suppress(SystemExit, KeyboardInterrupt):  # the task that raised it has kept it
+        loop.run_forever()
+
+
+@contextmanager
+def _running_in_thread(loop: asyncio.AbstractEventLoop) -> Iterator[None]:
+    finished: list[None] = []
+
+    def run() -> None:
+        while not finished:
+            _run_until_stopped(loop)
+
+    thread = threading.Thread(target=run, name="handler loop", daemon=True)
+    thread.start()
+    try:
+        yield
+    finally:
+        loop.call_soon_threadsafe(lambda: finished.append(loop.stop()))
+        thread.join()
 
 
 def _stack_of(coroutine: Any) -> str:

@@ -2,8 +2,8 @@
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
-The child can also send `Logged`, `Settling`, `TimedOut` and `LifespanEnded`. It exits when the
-worker stops sending.
+The child can also send `Logged`, `Settling`, `Returned`, `TimedOut`, `OverMemoryLimit` and
+`LifespanEnded`. It exits when the worker stops sending.
 
 Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
 job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 from ....job import JobHandle
 
 HEADER = Struct("!Q")
+RECEIPT_BYTE, REASON_BYTE, SHARED_BYTES = 0, 1, 2  # the layout of the shared memory
 _TIMESTAMPS = ("created_at", "run_at", "expires_at", "claimed_at", "claim_expires_at")
 
 _formatter = logging.Formatter()
@@ -44,6 +45,7 @@ class Setup(NamedTuple):
     log_levels: dict[str, int]
     tracebacks: bool
     timeout_s: float | None
+    max_memory_mb: int | None
 
 
 class Ready(NamedTuple):
@@ -77,6 +79,12 @@ class TimedOut(NamedTuple):
     stack: str
 
 
+class OverMemoryLimit(NamedTuple):
+    """The child exceeds `max_memory_mb`. This precedes `Ready` or `Finished`."""
+
+    size_mb: int
+
+
 class LifespanEnded(NamedTuple):
     """The lifespan has ended early, so the current job is the child's last. This may repeat."""
 
@@ -88,6 +96,7 @@ class Finished(NamedTuple):
     error: str | None = None
     delay_s: int | None = None
     interrupted: bool = False  # it raised an unexpected exception after a shutdown signal
+    is_stopped: bool = False  # by a cancellation or shutdown, so the worker chooses the outcome
 
 
 class Logged(NamedTuple):

@@ -16,8 +16,9 @@ from multiprocessing import spawn
 from tempfile import TemporaryFile
 from typing import IO, NamedTuple
 
-from . import watchdog
-from .messages import take_message
+from ...interrupted import Reason
+from . import interruption, watchdog
+from .messages import RECEIPT_BYTE, SHARED_BYTES, take_message
 
 # Tools import every module even on Windows, which lacks SIGHUP and SIGVTALRM.
 SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", 1))
@@ -70,6 +71,8 @@ class ChildProcess:
         self.exited: Exited | None = None
         self.pid: int | None = None  # set when the child is ready
         self.has_lost_lifespan = False
+        self.is_interrupted = False
+        self.excessive_mb = 0  # its size, if that exceeds max_memory_mb
         self.stacks = ""  # set when the child has died of DUMP_SIGNAL
         self._interrupt = interrupt
         self._incoming = bytearray()
@@ -83,8 +86,8 @@ class ChildProcess:
                 pairs.append((ours.enter_context(our_end), theirs.enter_context(their_end)))
             self._control, self._channel = (end for end, _ in pairs)
             receipt = self._receipt_file = ours.enter_context(_anonymous_file())
-            receipt.truncate(1)
-            self._receipt = mmap.mmap(receipt.fileno(), 1)  # it is read after the child has ended
+            receipt.truncate(SHARED_BYTES)
+            self._receipt = mmap.mmap(receipt.fileno(), SHARED_BYTES)  # it outlives the child
             control, channel = (end.fileno() for _, end in pairs)
             self._watchdog = _start_watchdog(control, channel, receipt.fileno())
             self._sockets = ours.pop_all()
@@ -127,15 +130,23 @@ class ChildProcess:
 
     def take_receipt(self) -> bool:
         """True if the child has begun to read the last job. Call this once, when that job ends."""
-        has_receipt, self._receipt[0] = self._receipt[0], 0
+        has_receipt, self._receipt[RECEIPT_BYTE] = self._receipt[RECEIPT_BYTE], 0
         return bool(has_receipt)
 
     def is_responsive(self, has_job: bool) -> bool:
         """True if the child is ready, is not stopped, and has begun to read its job, if any."""
-        if self.pid is None or self.exited or (has_job and not self._receipt[0]):
+        if self.pid is None or self.exited or (has_job and not self._receipt[RECEIPT_BYTE]):
             return False
         with suppress(OSError), open(f"/proc/{self.pid}/stat", "rb") as stat:
             return stat.read().rpartition(b") ")[2][:1] not in (b"T", b"t")
+        return True
+
+    def interrupt(self, reason: Reason) -> bool:
+        """Stop the running job, which must be the child's last. False if it has not started."""
+        if not self.pid or self.exited or not self._receipt[RECEIPT_BYTE]:
+            return False
+        self.is_interrupted = True
+        interruption.interrupt(self.pid, self._receipt, reason)
         return True
 
     def dump_stacks(self) -> None:
@@ -196,7 +207,7 @@ class ChildProcess:
         self.exited = Exited(int(report) if report else code)
         while self._read():
             pass
-        self._receipt_file.seek(1)
+        self._receipt_file.seek(SHARED_BYTES)
         threads = self._receipt_file.read().decode(errors="replace").strip().split("\n\n")
         self.stacks = "\n".join(reversed(threads))  # the main thread first
         self._sockets.close()

@@ -1,0 +1,90 @@
+"""How the worker interrupts the handler in a child process. Only this module knows the signal.
+
+The worker writes the reason to shared memory and signals the child. It never sends that child
+another job, so a late signal cannot reach one.
+"""
+
+from __future__ import annotations
+
+import os
+import signal
+import threading
+from collections.abc import Callable
+from contextlib import suppress
+from mmap import mmap
+from typing import Any
+
+from ....job import JobHandle
+from ...interrupted import JobInterrupted, Reason
+from ...outcomes import timeout_error
+from .messages import REASON_BYTE
+
+# Applications often use SIGALRM, SIGUSR1 and SIGUSR2, but macOS has no real-time signals.
+_SIGNAL = signal.SIGRTMIN + 9 if hasattr(signal, "SIGRTMIN") else getattr(signal, "SIGUSR2", 12)
+_REASONS: tuple[Reason | None, ...] = (None, "timeout", "cancelled", "shutdown")
+
+
+def interrupt(pid: int, shared: mmap, reason: Reason) -> None:
+    """In the worker, ask a child to stop its handler."""
+    shared[REASON_BYTE] = _REASONS.index(reason)
+    with suppress(ProcessLookupError, PermissionError):
+        os.kill(pid, _SIGNAL)
+
+
+class Interruptions:
+    """The child's side. It raises `JobInterrupted` at most once, and only inside `call`."""
+
+    def __init__(self, shared: mmap) -> None:
+        self.raised: JobInterrupted | None = None
+        self.on_signal: Callable[[], object] | None = None  # must be safe in a signal handler
+        self._shared = shared
+        self._running: tuple[JobHandle[Any], float | None] | None = None
+        self._pid, self._main_thread = os.getpid(), threading.get_ident()
+
+    def listen(self) -> None:
+        signal.signal(_SIGNAL, self._handle_signal)
+        signal.pthread_sigmask(signal.SIG_UNBLOCK, [_SIGNAL])
+
+    def reason(self) -> Reason | None:
+        """Return why the worker wants the job to stop, if it does."""
+        return _REASONS[self._shared[REASON_BYTE]]
+
+    def call(
+        self, job: JobHandle[Any], timeout_s: float | None, function: Callable[[], object]
+    ) -> object:
+        """In the main thread, call a function that may be interrupted."""
+        try:
+            self._running = job, timeout_s
+            self._raise_if_requested()
+            return function()
+        finally:
+            self._running = None
+
+    def shield(self, function: Callable[[bytes], None], data: bytes) -> None:
+        """In any thread, call `function(data)`, and postpone an interruption until it returns."""
+        if self._running is None or threading.get_ident() != self._main_thread:
+            function(data)
+            return
+        running, self._running = self._running, None
+        try:
+            function(data)
+        finally:
+            self._running = running
+        self._raise_if_requested()
+
+    def _handle_signal(self, number: int, frame: object) -> None:
+        if self.on_signal:
+            self.on_signal()
+        self._raise_if_requested()
+
+    def _raise_if_requested(self) -> None:
+        reason = self.reason()
+        if not (reason and self._running) or self.raised or os.getpid() != self._pid:
+            return
+        job, timeout_s = self._running
+        if reason == "timeout":
+            if not job._is_timed:
+                return
+            job._time_out(job._timeout or timeout_error(timeout_s or 0))
+        self.raised = vars(job)["_interruption"] = JobInterrupted(reason)
+        raise self.raised
