@@ -15,7 +15,7 @@ from tests.python.documents.test_readme import blocks, on_target
 from tests.python.helpers.waiting import until
 
 PAGE = read("guides/workers", "python", "sh")
-[HANDLER] = blocks(PAGE, "python")
+CLEANUP, HANDLER = blocks(PAGE, "python")
 COMMANDS = "".join(blocks(PAGE, "sh")).splitlines()
 SHOP = blocks(read("guides/tasks", "python", "sql"), "python")[0]
 WELCOME = {"task": "shop.welcome", "args": ["0" * 32, "2027-03-01T00:00:00Z"]}
@@ -44,6 +44,14 @@ def test_each_command_runs_a_job(store: Store, target: str, tmp_path: Path, comm
         (tmp_path / "shop.py").write_text(on_target(SHOP, url))
         arguments = [url if word == "app.db" else word for word in shlex.split(command)]
         run_one_job(store, WELCOME, ["-m", *arguments], tmp_path)
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_the_stopped_task_cleans_up(store: Store, target: str, tmp_path: Path) -> None:
+    (tmp_path / "shop.py").write_text(on_target(CLEANUP, target))
+    store.queue("emails").enqueue({"task": "shop.export"}, max_attempts=1)
+    command = [sys.executable, "-m", "alkstore", "worker", "shop", "--processes=1", "--burst"]
+    assert subprocess.check_output(command, cwd=tmp_path, text=True) == "stopped: timeout\n"
 
 
 @pytest.mark.parametrize(

@@ -158,11 +158,10 @@ def test_an_error_on_leaving_the_lifespan_is_logged(store, queue, caplog):
 
 
 @sqlite_only
-def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue, monkeypatch):
-    monkeypatch.setattr(executor_module, "_CLEANUP_TIMEOUT_S", 60)
+def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue):
     hung = add(queue, "hang_async", payload={"timeout_s": 0.1}, serial_key="k", max_attempts=1)
     add(queue, "find_survivors", serial_key="k")
-    burst(store, processes=2, tracebacks=True, initializer=handlers.note_exit)
+    burst(store, processes=2, tracebacks=True, cleanup_s=60, initializer=handlers.note_exit)
     summary, traceback = record(queue, hung).retry_error.split("\n", 1)
     assert summary == "TimeoutError: the handler took longer than 0.1 s"
     assert "in hang_async" in traceback
@@ -175,8 +174,14 @@ def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue
 def test_a_timeout_reports_where_a_killed_handler_was(store, queue, caplog, monkeypatch):
     monkeypatch.setattr("alkstore.worker.executors.processes.process._DUMP_TIMEOUT_S", 60)
     ids = {name: add(queue, name) for name in ("hang", "block_loop", "ignore_cancellation")}
-    monkeypatch.setattr(executor_module, "_CLEANUP_TIMEOUT_S", 4)
-    burst(store, processes=3, timeout_s=4, tracebacks=True, initializer=handlers.import_asyncio)
+    burst(
+        store,
+        processes=3,
+        cleanup_s=4,
+        timeout_s=4,
+        tracebacks=True,
+        initializer=handlers.import_asyncio,
+    )
     for name, job_id in ids.items():
         error = record(queue, job_id).retry_error
         assert error.startswith("TimeoutError: the handler took longer than 4 s\n")
@@ -492,6 +497,10 @@ def test_invalid_settings_are_refused(store):
         ({"processes": 2, "max_jobs_per_process": 0}, "max_jobs_per_process must be"),
         ({"processes": 2, "concurrency": 1}, "concurrency=1 conflicts with processes=2"),
         ({"max_jobs_per_process": 5}, "max_jobs_per_process applies only to child processes"),
+        ({"max_memory_mb": 500}, "max_memory_mb applies only to child processes"),
+        ({"cleanup_s": 0}, "cleanup_s applies only to child processes"),
+        ({"processes": 2, "max_memory_mb": 0}, "max_memory_mb must be"),
+        ({"processes": 2, "cleanup_s": -1}, "cleanup_s must be"),
         ({"initializer": print}, "initializer applies only to child processes"),
     ]:
         with pytest.raises(InvalidOption, match=error):

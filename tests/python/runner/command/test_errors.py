@@ -123,6 +123,8 @@ def test_a_missing_database_is_reported(capsys, write):
         ("--burst --reload", "pass only one"),
         ("--processes 2 --concurrency 8", "each process runs one job at a time"),
         ("--max-jobs-per-process 5", "add --processes N"),
+        ("--max-memory-mb 500", "add --processes N"),
+        ("--cleanup-s 0", "add --processes N"),
         ("--processes 0", "invalid count '0'"),
         ("--queues a,,b", "invalid queue names 'a,,b'"),
         ("--timeout-s 0", "--timeout-s must be"),
