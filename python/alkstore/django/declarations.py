@@ -1,18 +1,31 @@
-"""Reads `ALKSTORE_LIMITS` and `ALKSTORE_HISTORY`, for the worker and for the system checks."""
+"""Reads the project's `ALKSTORE_*` settings, and finds its tasks by name."""
 
 from __future__ import annotations
 
-from collections.abc import Iterator, Mapping
+import logging
+import sys
+from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from functools import cache, partial
+from importlib import import_module
+from pathlib import Path
 from typing import Any
 
+from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
+from django.utils.module_loading import import_string, module_has_submodule
 
-from ..calls.arguments import public_name, short_repr
-from ..errors import AlkstoreError
+from ..calls.arguments import public_name, short_repr, sized_name
+from ..errors import AlkstoreError, InvalidName
 from ..job import Limit
 from ..runner.declarations import describe_limited, history_period, limit_name, queue_limit
+from ..runner.middleware import Middleware, lifespan_function, validate_middleware
+
+log = logging.getLogger("alkstore")
+
+_named: dict[str, Any] = {}  # the tasks that have task_options(name=...)
+_skipped: set[str] = set()  # the apps whose tasks module cannot be imported
 
 _LIMIT_KEYS = (*Limit._fields, "per_tenant", "shared")
 
@@ -66,3 +79,88 @@ def _validating(setting: str) -> Iterator[None]:
     except AlkstoreError as error:
         problem = str(error).removeprefix("invalid_option: ").removeprefix("invalid_name: ")
         raise ImproperlyConfigured(f"{setting} is invalid: {problem}") from None
+
+
+def declared_middleware() -> Sequence[Middleware]:
+    """Return `ALKSTORE_MIDDLEWARE`, outermost first. Raises `ImproperlyConfigured`."""
+    return _imported("ALKSTORE_MIDDLEWARE", _middleware)
+
+
+def declared_lifespans() -> Sequence[Callable[[], Any]]:
+    """Return `ALKSTORE_LIFESPANS` as functions that return a context manager each."""
+    return _imported("ALKSTORE_LIFESPANS", _lifespan)
+
+
+def _middleware(imported: Any) -> Any:
+    if isinstance(imported, type):  # a setting cannot hold an instance
+        imported = imported()
+    validate_middleware(imported)
+    return imported
+
+
+def _lifespan(imported: Any) -> Callable[[], Any]:
+    function = lifespan_function(imported, None)
+    if isinstance(function, partial) and function.args == (None,):
+        raise TypeError("a lifespan takes no arguments in Django, so remove its parameter")
+    return function
+
+
+def _imported(setting: str, convert: Callable[[Any], Any]) -> tuple[Any, ...]:
+    paths = getattr(settings, setting, ())
+    if not isinstance(paths, list | tuple) or not all(isinstance(each, str) for each in paths):
+        raise ImproperlyConfigured(
+            f"{setting} must be a list of dotted paths, not {short_repr(paths)}"
+        )
+    return tuple(_import(setting, path, convert) for path in paths)
+
+
+@cache  # so that a process has one instance of a class
+def _import(setting: str, path: str, convert: Callable[[Any], Any]) -> Any:
+    try:
+        return convert(import_string(path))
+    except (ImportError, TypeError, ValueError) as error:
+        raise ImproperlyConfigured(f"{setting} cannot use {path!r}: {error}") from error
+
+
+def register_name(name: str, task: Any) -> None:
+    """Record the task that runs jobs with this name. Declaring the same function again is fine."""
+    other = _named.get(sized_name("name", name), task)
+    if _source_of(other) != _source_of(task):
+        raise InvalidName(
+            f"invalid_name: {other.module_path} already has the name {name!r}: pass another name="
+        )
+    _named[name] = task
+
+
+def _source_of(task: Any) -> tuple[str, str]:
+    """A script can be imported under several module names, so its file identifies it."""
+    module = task.func.__module__
+    return getattr(sys.modules.get(module), "__file__", module), task.func.__qualname__
+
+
+def declared_task(name: str) -> Any:
+    """Return the task with this declared name, or else the object at this module path."""
+    if name in _named:
+        return _named[name]
+    try:
+        found = import_string(name)
+    except Exception:
+        import_tasks_modules()  # only a worker has done so at startup
+        if name not in _named:
+            raise
+        return _named[name]
+    return _named.get(name, found)  # the import may have declared the name
+
+
+def import_tasks_modules() -> None:
+    for app in apps.get_app_configs():
+        if app.name in _skipped or not module_has_submodule(app.module, "tasks"):
+            continue
+        try:
+            import_module(f"{app.name}.tasks")
+        except ImportError as error:
+            # Third-party apps often have a tasks module for an optional queue, such as Celery.
+            if {"site-packages", "dist-packages"}.isdisjoint(Path(app.path).parts):
+                raise
+            _skipped.add(app.name)
+            log.warning("skipped %s.tasks, which cannot be imported: %s", app.name, error)

@@ -12,8 +12,6 @@ from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
 from functools import partial
-from importlib import import_module
-from pathlib import Path
 from typing import Any
 
 import django
@@ -22,7 +20,6 @@ from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
-from django.utils.module_loading import module_has_submodule
 
 from ..job import JobHandle, is_async
 from ..runner.dead_jobs import hook_function, is_notice
@@ -35,7 +32,7 @@ from ..target import display_name
 from ..worker import Route
 from . import store
 from .database import alias, fresh_connections, target
-from .declarations import declared_limits
+from .declarations import declared_limits, import_tasks_modules
 from .execution import execute, execute_hook, find_task
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
 
@@ -83,19 +80,6 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
     names += [task.queue for task in periodic] + declared.notice_queues()
     names = list(dict.fromkeys(names))
     return Application(_SCHEDULE_OWNER, store, names, route, periodic, settings=declared)
-
-
-def import_tasks_modules() -> None:
-    for app in apps.get_app_configs():
-        if not module_has_submodule(app.module, "tasks"):
-            continue
-        try:
-            import_module(f"{app.name}.tasks")
-        except ImportError as error:
-            # Third-party apps often have a tasks module for an optional queue, such as Celery.
-            if {"site-packages", "dist-packages"}.isdisjoint(Path(app.path).parts):
-                raise
-            log.warning("skipped %s.tasks, which cannot be imported: %s", app.name, error)
 
 
 def _check_pools(concurrency: int) -> None:
