@@ -75,6 +75,8 @@ declared_settings = QueueSettings()  # holds the hook; the history is in Django'
 class AlkstoreTask(Task):
     """A Django task with the options of an alkstore job. Other backends ignore them."""
 
+    stored_name: str | None = None
+    keep_result: bool | None = None
     tenant: str | int | UUID | None = None
     unique_key: str | None = None
     serial_key: str | None = None

@@ -25,9 +25,9 @@ from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import DeadJob
 from ..runner.keyed_schedules import TaskSchedule
+from ..runner.middleware import TaskContext
 from .app import App
 from .batches import Batch, PreparedCall
-from .middleware import TaskContext
 from .task import Task
 
 __all__ = [

@@ -29,6 +29,7 @@ from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
 from ..runner.attempts import current_job
 from ..runner.calendars import Cron, Daily, validate_schedule
+from ..runner.continuation import Continuation
 from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
@@ -41,14 +42,13 @@ from ..runner.declarations import (
     limit_name,
     queue_limit,
 )
+from ..runner.middleware import Middleware, lifespan_function, validate_middleware
 from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters, ReturnValue
 from .batches import PreparedCall, Tree
-from .continuation import Continuation
 from .database import Database
-from .middleware import Middleware, lifespan_function, validate_middleware
 from .task import Definition, SyncOrAsyncTx, Task, queue_finder
 
 # A producer does not load the worker, so the methods that need it import it when they are called.

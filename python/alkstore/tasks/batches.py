@@ -20,9 +20,9 @@ from ..calls.methods import execute_in_tx
 from ..calls.payloads import check_calls
 from ..errors import InvalidOption, InvalidPayload
 from ..runner.atomic import atomically
+from ..runner.continuation import Continuation
 from ..runner.debounce import DEBOUNCE_OPTIONS
 from ..store import StoreCalls
-from .continuation import Continuation
 from .database import Database
 
 P = ParamSpec("P")

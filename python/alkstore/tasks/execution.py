@@ -21,13 +21,13 @@ from ..runner.dead_jobs import (
     read_dead_job,
     verify_notice,
 )
+from ..runner.middleware import TaskContext, applied, applied_async, is_async_middleware
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..runner.results import AttemptResult, restoring_children
 from ..runner.settings import QueueSettings
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
 from .arguments import WrongType
-from .middleware import TaskContext, applied, applied_async, is_async_middleware
 from .task import Definition
 
 _AsyncCall: TypeAlias = Callable[[Callable[[], Any], JobHandle[Any]], Awaitable[Any]]

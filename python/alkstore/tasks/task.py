@@ -42,12 +42,12 @@ from ..runner.calendars import Cron, Daily
 from ..runner.dead_jobs import mark_if_from_hook
 from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
 from ..runner.keyed_schedules import KeyedSchedules, TaskSchedule
+from ..runner.middleware import Middleware, TaskContext, applied, applied_async
 from ..runner.results import restored
 from ..store import Store, StoreCalls
 from .arguments import Parameters, ReturnValue
 from .batches import Batch, Enqueueing, PreparedCall, shared_tx
 from .database import Database
-from .middleware import Middleware, TaskContext, applied, applied_async
 
 P = ParamSpec("P")
 R = TypeVar("R")

@@ -1,4 +1,4 @@
-"""The hooks of an App: middleware around enqueue calls and attempts, and the lifespan."""
+"""The hooks of tasks: middleware around enqueue calls and attempts, and lifespans."""
 
 from __future__ import annotations
 
