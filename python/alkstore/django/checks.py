@@ -6,6 +6,7 @@ from collections.abc import Iterator
 from contextlib import suppress
 from typing import Any
 
+import django
 from django.conf import settings
 from django.core import checks
 from django.core.exceptions import ImproperlyConfigured
@@ -14,8 +15,9 @@ from django.db import connections
 from ..calls.arguments import public_name, split_tenant
 from ..errors import AlkstoreError
 from ..runner.declarations import QUEUE_ARGUMENTS, job_options, limited_queues
+from .backport import UPGRADE, describe_outdated, outdated_version
 from .database import alias
-from .declarations import declared_history, declared_limits
+from .declarations import declared_history, declared_lifespans, declared_limits, declared_middleware
 
 
 def check_settings(**_: Any) -> list[checks.CheckMessage]:
@@ -23,7 +25,8 @@ def check_settings(**_: Any) -> list[checks.CheckMessage]:
     messages = list(_check_database(has_backend=bool(backends)))
     for backend in backends:
         messages += [*_check_options(backend), *_check_queues(backend)]
-    return [*messages, *_check_limits(backends), *_check_history(backends)]
+    messages += [*_check_limits(backends), *_check_history(backends)]
+    return [*messages, *_check_backport(), *_check_imported()]
 
 
 checks.register(check_settings, "alkstore")
@@ -143,6 +146,32 @@ def _check_history(backends: list[Any]) -> Iterator[checks.CheckMessage]:
             yield from _check_known(
                 split_tenant(queue)[0], backends, "ALKSTORE_HISTORY has a period", "alkstore.W011"
             )
+
+
+def _check_backport() -> Iterator[checks.CheckMessage]:
+    if (version := outdated_version()) is None:
+        return
+    paths = [each.get("BACKEND", "") for each in (getattr(settings, "TASKS", None) or {}).values()]
+    if not _backends() and not any(path.startswith("alkstore.") for path in paths):
+        return
+    problem, hint = f"{describe_outdated(version)}.", f"Run {UPGRADE}."
+    if django.VERSION < (6,):
+        yield checks.Error(problem, hint, id="alkstore.E012")
+    else:  # tasks that are declared with django.tasks work
+        problem += " Its signals are not sent, and before 0.10 it cannot declare tasks."
+        yield checks.Warning(problem, hint, id="alkstore.W012")
+
+
+def _check_imported() -> Iterator[checks.CheckMessage]:
+    hint = "Use a list of dotted paths to functions that return a context manager."
+    for read, check_id in (
+        (declared_middleware, "alkstore.E013"),
+        (declared_lifespans, "alkstore.E014"),
+    ):
+        try:
+            read()
+        except ImproperlyConfigured as error:
+            yield checks.Error(f"{error}.", hint, id=check_id)
 
 
 def _check_known(

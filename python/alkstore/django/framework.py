@@ -1,5 +1,12 @@
 """Django's tasks framework, which is the separate package django-tasks before Django 6."""
 
+import sys
+from importlib import import_module
+
+from django.core.exceptions import ImproperlyConfigured
+
+from .backport import UPGRADE, describe_outdated, outdated_version
+
 try:
     from django.tasks import TaskContext as TaskContext
     from django.tasks import TaskResult as TaskResult
@@ -13,6 +20,10 @@ try:
     from django.tasks.signals import task_started as task_started
     from django.utils.json import normalize_json as normalize_json
 except ImportError:
+    import_module("django_tasks")
+    if _version := outdated_version():
+        raise ImproperlyConfigured(f"{describe_outdated(_version)}: run {UPGRADE}") from None
+
     from django_tasks import TaskContext as TaskContext
     from django_tasks import TaskResult as TaskResult
     from django_tasks import TaskResultStatus as TaskResultStatus
@@ -24,3 +35,9 @@ except ImportError:
     from django_tasks.signals import task_finished as task_finished
     from django_tasks.signals import task_started as task_started
     from django_tasks.utils import normalize_json as normalize_json
+
+
+def is_task(value: object) -> bool:
+    """True for a task of Django or of django-tasks, whose classes differ on Django 6."""
+    other = getattr(sys.modules.get("django_tasks.base"), "Task", Task)
+    return issubclass(type(value), (Task, other))  # isinstance() would evaluate a lazy object

@@ -1,0 +1,19 @@
+"""Checks the version of django-tasks, whose API differs from Django 6's before 0.12."""
+
+from __future__ import annotations
+
+import re
+import sys
+
+UPGRADE = "pip install --upgrade 'django-tasks>=0.12'"
+
+
+def outdated_version() -> str | None:
+    """Return the version of django-tasks if the package has been imported and is too old."""
+    version = str(getattr(sys.modules.get("django_tasks"), "__version__", ""))
+    found = re.match(r"0\.(\d+)", version)
+    return version if found and int(found[1]) < 12 else None
+
+
+def describe_outdated(version: str) -> str:
+    return f"alkstore requires django-tasks 0.12 or later, but {version} is installed"

@@ -1,0 +1,106 @@
+"""Sends the tasks framework's signals, and adjusts what its own receivers log."""
+
+from __future__ import annotations
+
+import logging
+import sys
+from contextvars import ContextVar
+from traceback import format_exception_only
+from typing import Any
+
+from asgiref.sync import async_to_sync, iscoroutinefunction
+from django.dispatch import Signal
+
+from ..runner.attempts import log
+from . import framework
+from .backport import outdated_version
+
+_LOGGING_MODULES = ("django.tasks.signals", "django_tasks.signals")
+
+# The ID of the result that task_finished is being sent for, and the log level of its failure.
+_finishing: ContextVar[tuple[str, int] | None] = ContextVar("alkstore.finishing", default=None)
+
+
+def send_enqueued(sender: type, result: Any) -> None:
+    """Send task_enqueued, unless the result has no ID because the call was a duplicate."""
+    for signal in _signals("task_enqueued", sender) if result.id else ():
+        signal.send(sender, task_result=result)
+
+
+def send_started(sender: type, result: Any) -> None:
+    for signal in _signals("task_started", sender):
+        signal.send(sender, task_result=result)
+
+
+def send_finished(sender: type, result: Any, failure_level: int = logging.ERROR) -> None:
+    """Send task_finished. A receiver that raises does not change the outcome of the attempt."""
+    token = _finishing.set((result.id, failure_level))
+    responses = []
+    try:
+        for signal in _signals("task_finished", sender):
+            try:
+                responses += [each for _, each in signal.send_robust(sender, task_result=result)]
+            except Exception as error:  # Django fails to log a nameless receiver, such as a partial
+                responses.append(error)
+    finally:
+        _finishing.reset(token)
+    for response in responses:
+        if isinstance(response, Exception):
+            message = "job %s: a receiver of task_finished raised an exception"
+            log.error(message, result.id, exc_info=response)
+
+
+def has_finished_receivers(sender: type) -> bool:
+    """True if task_finished has a receiver other than the framework's logging."""
+    return any(_own_receivers(signal, sender) for signal in _signals("task_finished", sender))
+
+
+def _signals(name: str, sender: type) -> list[Any]:
+    """On Django 6, django-tasks has separate signals. A receiver of both is called once."""
+    signal = getattr(framework, name)
+    other = getattr(sys.modules.get("django_tasks.signals"), name, signal)
+    if other is signal or not (receivers := _own_receivers(other, sender)) or outdated_version():
+        return [signal]
+    called = _own_receivers(signal, sender)
+    return [signal, _Subset(other, [each for each in receivers if each not in called])]
+
+
+class _Subset(Signal):
+    """Some receivers of a signal, which still get the original as their `signal` argument."""
+
+    def __init__(self, original: Any, receivers: list[Any]) -> None:
+        super().__init__()
+        for receiver in receivers:
+            self.connect(_forwarding(original, receiver), weak=False)
+
+
+def _forwarding(original: Any, receiver: Any) -> Any:
+    call = async_to_sync(receiver) if iscoroutinefunction(receiver) else receiver
+    return lambda **named: call(**named | {"signal": original})
+
+
+def _own_receivers(signal: Any, sender: type) -> list[Any]:
+    sync, not_sync = signal._live_receivers(sender)
+    return [
+        receiver
+        for receiver in (*sync, *not_sync)
+        if getattr(receiver, "__module__", None) not in _LOGGING_MODULES
+    ]
+
+
+def _adjust_failure(record: logging.LogRecord) -> bool:
+    """Set the level of Django's message about a failure, and omit what the worker logs anyway.
+
+    Formatters prefer `exc_text`. Error reporters and `mail_admins` still get `exc_info`.
+    """
+    finishing, error = _finishing.get(), record.exc_info and record.exc_info[1]
+    if not finishing or record.levelno != logging.ERROR or finishing[0] not in (record.args or ()):
+        return True
+    if error:
+        record.exc_text = "".join(format_exception_only(error)).strip()
+    record.levelno, record.levelname = finishing[1], logging.getLevelName(finishing[1])
+    return logging.getLogger(record.name).isEnabledFor(record.levelno)
+
+
+logging.getLogger("django.tasks").addFilter(_adjust_failure)
+logging.getLogger("django_tasks").addFilter(_adjust_failure)
