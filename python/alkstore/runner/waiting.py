@@ -71,6 +71,13 @@ async def await_job(
     return waiter.outcome()
 
 
+def time_limit(timeout_s: Duration | None) -> float:
+    """Validate the timeout of a wait, and return it in seconds."""
+    if timeout_s is None or any_seconds("timeout_s", timeout_s) == math.inf:
+        return math.inf
+    return seconds("timeout_s", timeout_s, or_zero=True)
+
+
 def _sleeps(store: BaseStore[Any], waiter: _Waiter) -> Generator[float, None, None]:
     """Have a waiter's job polled, and yield how long to sleep until the wait is over."""
     store = store._sync_store
@@ -94,9 +101,7 @@ class _Waiter:
     ) -> None:
         self.queue = None if queue is None else sized_name("queue", queue)
         self.job_id = integer("job_id", job_id)
-        self._timeout_s = math.inf
-        if timeout_s is not None and any_seconds("timeout_s", timeout_s) != math.inf:
-            self._timeout_s = seconds("timeout_s", timeout_s, or_zero=True)
+        self._timeout_s = time_limit(timeout_s)
         self._wake = wake
         # From `ready_at` on, the job is read along with any other that is due.
         self._started_at = self.ready_at = self.due_at = monotonic()
