@@ -2,12 +2,90 @@
 
 from __future__ import annotations
 
-from typing import Any
+import logging
+import math
+from contextlib import suppress
+from functools import partial
+from time import monotonic
+from typing import Any, cast
+from weakref import WeakKeyDictionary
 
 from ..job import JobHandle
+from ..runner.results import AttemptResult
+from .framework import normalize_json
+from .history import covers, declares_history, stored_history
+from .job_store import JoiningStore
+
+# A worker notices a change of the history after this long. Asking for each job would slow down the
+# queues that have none.
+_CACHE_S = 1.0
+
+_history: WeakKeyDictionary[Any, tuple[float, frozenset[str]]] = WeakKeyDictionary()  # by store
+_warned: set[str] = set()  # the tasks that have returned a value that cannot be stored
 
 
-class ReturnValue:
-    def __init__(self, task: Any, job: JobHandle[Any]) -> None: ...
-    def returned(self, value: Any) -> None: ...
-    def store(self, job: JobHandle[Any]) -> None: ...
+class _JsonCodec:
+    def encode(self, value: Any) -> Any:
+        return normalize_json(value)
+
+    def restore(self, encoded: Any) -> Any:
+        return encoded
+
+
+class ReturnValue(AttemptResult):
+    """The result of one attempt. Create it before the task runs.
+
+    With `keep_result=True` it works as in an `App`. By default the task has not asked for a result,
+    so None is not written, and a value never replaces one that the task passed to `set_result()`.
+    """
+
+    def __init__(self, task: Any, job: JobHandle[Any]) -> None:
+        self._name = job.payload["task"]
+        self._keep: bool | None = getattr(task, "keep_result", None)
+        super().__init__(job, self._name, _JsonCodec())
+        if not self._keep:
+            vars(job)["_encode_result"] = self._encode_explicit
+        if job.run_at != job.created_at and _has_history(job):
+            # The history has only run_at. An empty result keeps created_at, however the job ends.
+            with suppress(Exception):
+                JoiningStore(job)._execute(partial(job._call, "set_result", result=None))
+
+    def returned(self, value: Any) -> None:
+        if self._keep or (self._keep is None and value is not None):
+            super().returned(value)
+
+    def store(self, job: JobHandle[Any]) -> None:
+        if self._is_unsent and self._keep is not False:
+            job._end_time_limit()
+            if self._keep or _has_history(job):
+                super().store(job)
+        self._value = None  # the job may wait a long time for its ack
+
+    def _encode_explicit(self, value: Any) -> Any:
+        encoded = JobHandle._encode_result(value)
+        self._keep = False
+        return encoded
+
+    def _send(self, job: JobHandle[Any]) -> bool:
+        return bool(JoiningStore(job)._execute(partial(self._call, job)))
+
+    def _failure_level(self) -> int:
+        if self._keep:
+            return logging.ERROR
+        is_first = self._name not in _warned
+        _warned.add(self._name)
+        return logging.WARNING if is_first else logging.DEBUG
+
+
+def _has_history(job: JobHandle[Any]) -> bool:
+    store = cast(Any, job._store)._sync_store
+    read_at, queues = _history.get(store, (-math.inf, frozenset()))
+    # A declared history that is missing is about to be stored.
+    is_expected = not covers(queues, job.queue) and declares_history(job.queue)
+    if is_expected or job._is_in_test or monotonic() >= read_at + _CACHE_S:
+        try:
+            queues = stored_history(store)
+        except Exception:  # storing the value has its own retries
+            return is_expected or covers(queues, job.queue)
+        _history[store] = monotonic(), queues
+    return covers(queues, job.queue)

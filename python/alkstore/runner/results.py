@@ -99,7 +99,7 @@ class AttemptResult:
         for pause_s in self._pauses(job):
             time.sleep(pause_s)
             try:
-                self._sent(job, job._store._execute(partial(self._call, job)))
+                self._sent(job, self._send(job))
             except Exception as error:
                 self._error = error
 
@@ -135,6 +135,9 @@ class AttemptResult:
             if self._latest != (None, reason):
                 self._latest = self._failure(reason)
 
+    def _send(self, job: JobHandle[Any]) -> bool:
+        return bool(job._store._execute(partial(self._call, job)))
+
     def _call(self, job: JobHandle[Any]) -> Call[bool]:
         assert self._latest
         return job._call("set_result", result=self._latest[0], error=self._latest[1])
@@ -149,8 +152,11 @@ class AttemptResult:
             )
 
     def _failure(self, reason: str) -> tuple[None, str | None]:
-        log.error("%s: %s", self._label, reason)
+        log.log(self._failure_level(), "%s: %s", self._label, reason)
         return None, error_text(reason)
+
+    def _failure_level(self) -> int:
+        return logging.ERROR
 
 
 def _to_json(value: Any) -> str:
