@@ -28,6 +28,7 @@ from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
 from ..runner.attempts import current_job
+from ..runner.batches import Tree
 from ..runner.calendars import Cron, Daily, validate_schedule
 from ..runner.continuation import Continuation
 from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
@@ -47,7 +48,7 @@ from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters, ReturnValue
-from .batches import PreparedCall, Tree
+from .batches import PreparedCall
 from .database import Database
 from .task import Definition, SyncOrAsyncTx, Task, queue_finder
 
@@ -427,16 +428,16 @@ class App:
         declared = job_options(options)
         queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(
-            name,
             function,
             parameters,
-            timeout_s,
-            self._database,
-            self._middleware,
-            queue_finder(queue_options),
-            self._limits,
-            self.name,
-            queue_options,
+            name=name,
+            timeout_s=timeout_s,
+            database=self._database,
+            middleware=self._middleware,
+            find_queue=queue_finder(queue_options),
+            limits=self._limits,
+            app_name=self.name,
+            queue_options=queue_options,
             retry_on=exception_classes(options.get("retry_on")),
             app_queues=self._queues,
             result=ReturnValue(parameters) if keep_result else None,

@@ -4,49 +4,42 @@ from __future__ import annotations
 
 import json
 from collections.abc import (
-    AsyncIterator,
     Callable,
-    Container,
     Coroutine,
     Iterable,
-    Iterator,
     Mapping,
     Sequence,
 )
-from contextlib import (
-    AbstractAsyncContextManager,
-    AbstractContextManager,
-    ExitStack,
-    asynccontextmanager,
-    contextmanager,
-    nullcontext,
-)
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from datetime import datetime
-from functools import lru_cache, partial, update_wrapper
-from typing import Any, Generic, ParamSpec, Protocol, TypeAlias, TypedDict, Unpack, cast, overload
+from functools import lru_cache, update_wrapper
+from typing import (
+    Any,
+    Generic,
+    ParamSpec,
+    Self,
+    TypeAlias,
+    TypedDict,
+    Unpack,
+    cast,
+    overload,
+)
 from uuid import UUID
 
 from typing_extensions import TypeVar
 
-from ..calls.arguments import Duration, payload_text, public_name, short_repr, split_tenant
-from ..calls.methods import execute_in_tx
-from ..calls.payloads import check_calls
+from ..calls.arguments import Duration
 from ..calls.status import Counts, Status
-from ..calls.transaction import AsyncTx, SyncTx, Tx
-from ..errors import InvalidOption, InvalidPayload
-from ..job import Attempt, JobRecord, Limit, Progress
-from ..queue import Queue
-from ..runner import debounce, waiting
+from ..calls.transaction import AsyncTx, SyncTx
+from ..errors import InvalidOption
+from ..job import Attempt, JobRecord, Progress
+from ..runner import waiting
 from ..runner.calendars import Cron, Daily
-from ..runner.dead_jobs import mark_if_from_hook
-from ..runner.declarations import check_expiry, check_tenant_limit, queue_of
-from ..runner.keyed_schedules import KeyedSchedules, TaskSchedule
-from ..runner.middleware import Middleware, TaskContext, applied, applied_async
+from ..runner.keyed_schedules import TaskSchedule
+from ..runner.producer import Declared, PreparedCall, Producer, QueueFinder
 from ..runner.results import restored
-from ..store import Store, StoreCalls
 from .arguments import Parameters, ReturnValue
-from .batches import Batch, Enqueueing, PreparedCall, shared_tx
+from .batches import Batch
 from .database import Database
 
 P = ParamSpec("P")
@@ -73,35 +66,18 @@ class CallOptions(TypedDict, total=False):
     serial_key: str | None
     debounce_s: Duration | None
     max_delay_s: Duration | None
-
-
-class QueueFinder(Protocol):
-    def __call__(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]: ...
+    timeout_s: Duration | None
 
 
 @dataclass(frozen=True)
-class Definition:
-    """What a task and the copies from its `using()` have in common."""
+class Definition(Declared):
+    """A task's declaration, with what a worker needs to run it."""
 
-    name: str
     function: Callable[..., Any]
     parameters: Parameters
-    timeout_s: float | None
-    database: Database
-    middleware: Sequence[Middleware]  # the App's own list, which can still grow
-    find_queue: QueueFinder
-    limits: Mapping[str, Limit]  # also the App's own
-    app_name: str
-    queue_options: Mapping[str, Any]
+    database: Database = field(kw_only=True)
     retry_on: tuple[type[BaseException], ...] | None = None
-    app_queues: Container[str] = ()
     result: ReturnValue | None = None  # with keep_result
-
-    def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
-        """Like `find_queue`, but only the base queue is cached, because tenants are unbounded."""
-        check_tenant_limit(self.limits, name, "app.limit({queue!r}, per_tenant=True)")
-        queue, tenant = split_tenant(name)
-        return self.find_queue(store, queue).tenant(tenant or "")
 
 
 def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
@@ -109,8 +85,10 @@ def queue_finder(queue_options: Mapping[str, Any]) -> QueueFinder:
     return lru_cache(_MAX_CACHED_QUEUES)(lambda store, name: store.queue(name, **queue_options))
 
 
-class Task(Generic[P, R, JobId]):
+class Task(Producer, Generic[P, R, JobId]):
     """A function that was declared with `App.task()`. Calling it runs the function directly."""
+
+    _definition: Definition
 
     def __init__(
         self,
@@ -118,20 +96,12 @@ class Task(Generic[P, R, JobId]):
         queue: str,
         options: Mapping[str, Any],
         tenant: str | int | UUID | None = None,
+        timeout_s: Duration | None = None,
     ) -> None:
         update_wrapper(self, definition.function, updated=())
-        self.name = definition.name
-        """The name that identifies the task in payloads."""
-        self.queue = queue_of(public_name("queue", queue), tenant)
-        """The name of the queue that receives the task's jobs, which includes the tenant."""
-        self.tenant = split_tenant(self.queue)[1]
-        """The tenant from `using()` as a string, or None."""
-        self._destination = {"queue": queue, "tenant": tenant}  # using() can change either one
-        self._definition = definition
-        self._find_queue = definition.find_tenant_queue if self.tenant else definition.find_queue
-        self._options = options  # the keyword arguments of Queue.enqueue
-        self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
-        self._declared: Task[P, R, Any] = self  # the task without those changes
+        Producer.__init__(self, definition, queue, options, tenant, timeout_s)
+        # The arguments of using() that are not among the options.
+        self._others = {"queue": queue, "tenant": tenant, "timeout_s": timeout_s}
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.Task {self.name!r}>"
@@ -169,17 +139,20 @@ class Task(Generic[P, R, JobId]):
                 combined with `delay_s`, `run_at` or `serial_key`.
             max_delay_s: With `debounce_s`, the longest time from the first call until the job is
                 due. The default is no limit.
+            timeout_s: How long an attempt of this job may run, instead of the task's time limit.
 
         Raises:
             InvalidName: `queue` is not a valid name, or `tenant` is empty or too long.
+            InvalidOption: `timeout_s` is not a positive duration.
         """
         if unknown := options.keys() - CallOptions.__optional_keys__:
             raise TypeError(f"using() got an unexpected keyword argument {min(unknown)!r}")
         changes: dict[str, Any] = {"unique_key": unique_key, **options}
         given = {name: value for name, value in changes.items() if value is not None}
-        merged = {**self._destination, **self._options, **given}
+        merged = {**self._others, **self._options, **given}
         queue, tenant = merged.pop("queue"), merged.pop("tenant")
-        task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant)
+        timeout_s = merged.pop("timeout_s")
+        task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant, timeout_s)
         task._changes = {**self._changes, **given}
         task._declared = self._declared
         return task
@@ -197,19 +170,11 @@ class Task(Generic[P, R, JobId]):
             InvalidOption: An option from `Task.using()` is invalid, the job would expire before it
                 is due, or it has a tenant and the app declares only a plain limit for its queue.
         """
-        with self._enqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
-            queue = self._find_queue(self._store(), self.queue)
-            job_id = debounce.enqueue(queue, payload, self._options)
-            job_ids += [] if job_id is None else [job_id]
-        return cast(JobId, job_id)
+        return self._enqueue(self._payload(args, kwargs))  # type: ignore[return-value]
 
     async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> JobId:
         """The async version of `Task.enqueue()`. It works for both sync and async tasks."""
-        async with self._aenqueueing([self._payload(args, kwargs)]) as ([payload], job_ids):
-            queue = self._find_queue(await self._async_store(), self.queue)
-            job_id = await debounce.aenqueue(queue, payload, self._options)
-            job_ids += [] if job_id is None else [job_id]
-        return cast(JobId, job_id)
+        return cast(JobId, await self._aenqueue(self._payload(args, kwargs)))
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Validate the arguments of one job for `Task.enqueue_batch()` or `Task.after()`.
@@ -219,7 +184,7 @@ class Task(Generic[P, R, JobId]):
         Raises:
             InvalidPayload: See `Task.enqueue()`.
         """
-        return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
+        return self._prepare(args, kwargs)
 
     def after(self, children: Iterable[PreparedCall]) -> Batch[P]:
         """Return a batch whose parent runs this task once all of the children have ended.
@@ -363,16 +328,12 @@ class Task(Generic[P, R, JobId]):
                 transactions.
         """
         task, payloads, tasks = self._batch(calls)
-        with task._enqueueing(payloads, tasks) as (payloads, job_ids):
-            job_ids += task._send_batch(task._store(), payloads, tasks)
-        return job_ids
+        return task._enqueue_batch(payloads, tasks)
 
     async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
         """The async version of `Task.enqueue_batch()`."""
         task, payloads, tasks = self._batch(calls)
-        async with task._aenqueueing(payloads, tasks) as (payloads, job_ids):
-            job_ids += await task._send_batch(await task._async_store(), payloads, tasks)
-        return job_ids
+        return await task._aenqueue_batch(payloads, tasks)
 
     def cancel(self, job_id: int) -> bool:
         """Delete a pending or running job from the task's queue, or from that of its tenant.
@@ -463,15 +424,6 @@ class Task(Generic[P, R, JobId]):
         """The async version of `Task.get_schedules()`."""
         return list(await self._schedules(await self._async_store()).all())
 
-    def _schedules(self, store: StoreCalls[Any]) -> KeyedSchedules:
-        owner, tx = self._definition.app_name, self._options.get("tx")
-        return KeyedSchedules(store, owner, self.name, self.queue, tx)
-
-    def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
-        self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
-        options = {**self._definition.queue_options, **self._options, "tx": None}
-        return self._schedules(store).set(key, when, self._payload(args, kwargs), options)
-
     def _arguments_in(self, payloads: Iterable[Any]) -> list[dict[str, Any]]:
         """Return the arguments, by parameter name, of the payloads that call this task."""
         parameters = self._definition.parameters
@@ -481,135 +433,8 @@ class Task(Generic[P, R, JobId]):
         calls = (parameters.restore(json.dumps(payload)) for payload in own)
         return [parameters.signature.bind(*args, **kwargs).arguments for args, kwargs in calls]
 
-    def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
-        args, kwargs = self._definition.parameters.encode(args, kwargs)
-        return mark_if_from_hook({"task": self.name, "args": args, "kwargs": kwargs})
+    def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
+        return self._definition.parameters.encode(args, kwargs)
 
-    def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
-        """Return the arguments of the SQL call `enqueue`, except for the payload."""
-        options = {name: value for name, value in self._options.items() if name != "tx"}
-        queue = self._find_queue(store, self.queue)
-        return {"queue": self.queue, **queue._options(**check_expiry(options))}
-
-    @property
-    def _database(self) -> Database:
-        return self._definition.database
-
-    def _store(self) -> Store:
-        return self._database.store(self._options.get("tx"))
-
-    async def _async_store(self) -> StoreCalls[AsyncTx]:
-        return await self._database.async_store(self._options.get("tx"))
-
-    def _enqueueing(
-        self, payloads: list[dict[str, Any]], tasks: Iterable[Task[P, R, Any]] = ()
-    ) -> AbstractContextManager[Enqueueing]:
-        """Apply the middleware. The block gets the final payloads, and a list to add the IDs to.
-
-        `tasks` has the options of each job, if they differ from this task's.
-        """
-        if self._definition.middleware:
-            return self._in_middleware(payloads, self._context(tasks))
-        return nullcontext((payloads, []))
-
-    def _aenqueueing(
-        self, payloads: list[dict[str, Any]], tasks: Iterable[Task[P, R, Any]] = ()
-    ) -> AbstractAsyncContextManager[Enqueueing]:
-        if self._definition.middleware:
-            return self._in_async_middleware(payloads, self._context(tasks))
-        return nullcontext((payloads, []))
-
-    def _context(self, tasks: Iterable[Task[P, R, Any]]) -> TaskContext:
-        tenant, *others = {task.tenant for task in tasks} or [self.tenant]
-        queue = split_tenant(self.queue)[0]
-        return TaskContext(self.name, queue, tenant=None if others else tenant)
-
-    @contextmanager
-    def _in_middleware(
-        self, payloads: list[dict[str, Any]], context: TaskContext
-    ) -> Iterator[Enqueueing]:
-        with (
-            ExitStack() as last,
-            applied(self._definition.middleware, context),
-            _enqueue_step(payloads, context, last) as enqueueing,
-        ):
-            yield enqueueing
-
-    @asynccontextmanager
-    async def _in_async_middleware(
-        self, payloads: list[dict[str, Any]], context: TaskContext
-    ) -> AsyncIterator[Enqueueing]:
-        with ExitStack() as last:
-            async with applied_async(self._definition.middleware, context):
-                with _enqueue_step(payloads, context, last) as enqueueing:
-                    yield enqueueing
-
-    def _batch(
-        self, calls: Iterable[PreparedCall]
-    ) -> tuple[Task[P, R, Any], list[dict[str, Any]], list[Task[P, R, Any]]]:
-        """Return the task that enqueues a batch, the payloads, and their tasks if those differ."""
-        payloads, changes, size, tx = [], [], 0, self._options.get("tx")
-        for count, call in enumerate(calls, 1):
-            if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
-                raise InvalidPayload(
-                    "invalid_payload: each item of a batch must come from the prepare() method of "
-                    f"task {self.name!r}, but one is {short_repr(call)}"
-                )
-            check_calls(count, size := size + len(payload_text(call._payload)))
-            if call._children:
-                raise InvalidPayload(
-                    "invalid_payload: enqueue_batch() cannot add a call that has children: pass "
-                    "the call to after(), or enqueue() each parent"
-                )
-            tx = shared_tx(tx, call._changes)
-            payloads.append(call._payload)
-            changes.append(call._changes)
-        for name in ("unique_key", *debounce.DEBOUNCE_OPTIONS):
-            if any(name in each for each in (self._options, *changes)):
-                raise InvalidOption(
-                    f"invalid_option: a batch cannot have a {name}: enqueue each job separately"
-                )
-        if not any(changes):
-            return self, payloads, []
-        if all(each is changes[0] for each in changes):
-            return self._overridden(changes[0]), payloads, []
-        task = self.using(tx=tx)
-        return task, payloads, [task._overridden(each) for each in changes]
-
-    def _overridden(self, changes: Mapping[str, Any]) -> Task[P, R, Any]:
-        task = self.using(**changes)
-        if "run_at" in changes and "delay_s" not in changes:  # a delay would take precedence
-            task._options = {**task._options, "delay_s": None}
-        return task
-
-    def _send_batch(
-        self, store: StoreCalls[Any], payloads: list[Any], tasks: list[Task[P, R, Any]]
-    ) -> Any:
-        """Enqueue the jobs in one statement. Returns the IDs, or a coroutine on an async store."""
-        if not tasks:
-            queue = self._find_queue(store, self.queue)
-            return queue.enqueue_batch(payloads, **check_expiry(self._options))
-        jobs = [
-            task._job_arguments(store) | {"payload": payload_text(payload)}
-            for payload, task in zip(payloads, tasks, strict=True)
-        ]
-        call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
-        return execute_in_tx(store, lambda: call)
-
-
-@contextmanager
-def _enqueue_step(
-    payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
-) -> Iterator[Enqueueing]:
-    """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""
-    metadata = {"metadata": context.metadata} if context.metadata else {}
-    try:
-        yield [payload | metadata for payload in payloads], context.job_ids
-    except BaseException as error:
-        last.push(partial(_raise_if_suppressed, error))
-        raise
-
-
-def _raise_if_suppressed(error: BaseException, kind: object, *details: object) -> None:
-    if kind is None:
-        raise error
+    def _using(self, changes: Mapping[str, Any]) -> Self:
+        return cast(Self, self.using(**changes))
