@@ -36,6 +36,7 @@ class Database:
         self.target = target
         self.options = options  # the other arguments of open()
         self._stores: dict[str, _Opened] = {}
+        self.inline: Any = None
 
     def store(self, tx: object = None) -> Store:
         """Return the store for a call in `tx`."""
