@@ -36,6 +36,7 @@ from .engines.interface import BaseStore
 from .errors import is_missing_privilege
 from .job import Handler, JobHandle, Limit, check_result
 from .queue_base import QueueBase
+from .runner.direct import await_handler, claim_ignoring_limits, settle_failure
 from .store import Store
 from .target import Target
 from .worker.executors.coroutines import as_async_store
@@ -197,7 +198,7 @@ def _drain(
                 )
             with jobs.settling(job):
                 if route._is_async:
-                    runner.run(_await_handler(store, job, route, scope), context=context.copy())
+                    runner.run(await_handler(store, job, route, scope), context=context.copy())
                 else:
                     check_result(context.copy().run(route.handler, job))
     return count
@@ -265,20 +266,11 @@ async def _drain_async(
             route = routes.find(job)
             with jobs.settling(job):
                 if route._is_async:
-                    handling = _await_handler(store, job, route, jobs.lifespan)
+                    handling = await_handler(store, job, route, jobs.lifespan)
                     await context.copy().run(asyncio.create_task, handling)
                 else:
                     check_result(context.copy().run(route.handler, job))
     return count
-
-
-async def _await_handler(
-    store: BaseStore[Any], job: JobHandle[Any], route: Route, lifespan: LifespanScope
-) -> None:
-    if task := asyncio.current_task():
-        lifespan.on_early_end = task.cancel  # it might wait for a background task forever
-    job._bind(as_async_store(store))
-    check_result(await route.handler(job))
 
 
 class _Jobs:
@@ -376,7 +368,7 @@ class _Jobs:
         if may_have_tenants(queue):
             turns += self._execute(lambda: self._calls.active_tenants([queue]))
         while turns:
-            if jobs := self._claim(name := turns.popleft()):
+            if jobs := claim_ignoring_limits(self._store, name := turns.popleft(), "drain"):
                 turns.append(name)
                 object.__setattr__(jobs[0], "_is_in_test", True)
                 yield jobs[0]
@@ -387,15 +379,10 @@ class _Jobs:
         try:
             yield
         except BaseException as error:
-            describe = outcome_without_lifespan if self.lifespan.has_ended_early() else outcome_of
-            outcome = describe(ClaimedJob(job, 0.0), error)
-            details = {"error": error_text(outcome.error), "delay_s": outcome.delay_s}
-            given = {name: value for name, value in details.items() if value is not None}
-            self._execute(lambda: job._call(outcome.call, **given))
+            is_retried = settle_failure(self._store, job, error, self.lifespan)
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
-                is_retried = outcome.call == "retry" and job.counted_attempt < job.max_attempts
                 if not (self._fast_forward and is_retried and isinstance(error, Exception)):
                     raise
         else:
@@ -404,26 +391,3 @@ class _Jobs:
     def close(self) -> None:
         while self._set_aside:
             self._set_aside.pop().release()
-
-    def _claim(self, queue: str) -> list[JobHandle[Any]]:
-        store, calls = self._store, self._calls
-        claim = partial(claim_jobs, store, queue, "drain", 1)
-        jobs: list[JobHandle[Any]] = self._execute(claim)
-        base, tenant = split_tenant(queue)
-        if jobs or {queue, base}.isdisjoint(self._execute(calls.limited_backlogs)):
-            return jobs
-        # Lift the limits for one claim. The transaction hides that from handlers and other workers.
-        # A tenant without a limit of its own inherits that of the prefix.
-        names = [tenant_prefix(base), queue] if tenant else [queue]
-        limits = [
-            (partial(calls.boolean, f"set_{kind}", queue=name), Limit(*row)._asdict())
-            for kind, name in [("shared_limit", base), *(("limit", name) for name in names)]
-            for row in self._execute(partial(calls.queue_rows, f"{kind}s", Limit._fields, name))
-        ]
-        with store.transaction() as tx:
-            for set_limit, _ in limits:
-                self._execute(partial(set_limit().within, tx))
-            admitted: list[JobHandle[Any]] = self._execute(lambda: claim(tx))
-            for set_limit, limit in limits:
-                self._execute(partial(set_limit(**limit).within, tx))
-        return admitted

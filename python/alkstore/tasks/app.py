@@ -96,6 +96,9 @@ class App:
             as `lambda: settings.database_url`. None reads `ALKSTORE_URL` at first use.
         name: Identifies the app's schedules among those of other apps in the same database. The
             default is the name of the module that creates the app.
+        inline: Run each task before its `enqueue()` returns, without a worker. See `App.inline`.
+        inline_raises: In inline mode, `enqueue()` raises the exception of a task's last attempt.
+            With False, the exception is only logged and stored.
     """
 
     def __init__(
@@ -107,6 +110,8 @@ class App:
         synchronous: str = "full",
         schema: str = "alkstore",
         pool_size: int = 10,
+        inline: bool = False,
+        inline_raises: bool = True,
     ) -> None:
         module = _module_of(_caller())
         self.name = import_name(module) if name is None else sized_name("name", name)
@@ -128,6 +133,8 @@ class App:
         self._middleware: list[Middleware] = []
         self._lifespan: Any = None
         self._modules = [module]  # those that a child process must import to get the same app
+        self._inline_raises = _boolean("inline_raises", inline_raises)
+        self.inline = self._is_declared_inline = inline
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.App {self.name!r}>"
@@ -136,6 +143,30 @@ class App:
     def store(self) -> Store:
         """The app's `Store`, which is opened at first use."""
         return self._database.store()
+
+    @property
+    def inline(self) -> bool:
+        """Whether each task runs before its `enqueue()` returns. Tests can set this attribute.
+
+        Delays and backoff are skipped, and time limits do not apply. Older jobs do not run.
+        """
+        return self._database.inline is not None
+
+    @inline.setter
+    def inline(self, value: bool) -> None:
+        if not _boolean("inline", value):
+            self._database.inline = None
+        elif not self.inline:
+            from ..runner.inline import Inline, Tasks
+
+            def describe() -> Tasks:
+                return Tasks(self._router(), self._served(None), self._settings, self._lifespan)
+
+            self._database.inline = Inline(self._database, describe, self._inline_raises)
+
+    @inline.deleter
+    def inline(self) -> None:  # mock.patch.object() deletes the attribute to restore it
+        self.inline = self._is_declared_inline
 
     def close(self) -> None:
         """Close the app's connections. If you use the app again, it reconnects."""
@@ -561,6 +592,12 @@ def _import_app(
     if not is_postgres(target):
         database.store()  # resolves a relative path before a task can change the directory
     return app
+
+
+def _boolean(name: str, value: object) -> bool:
+    if not isinstance(value, bool):
+        raise InvalidOption(f"invalid_option: {name} must be True or False, not {short_repr(value)}")
+    return value
 
 
 def _caller() -> FrameType:

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 from collections.abc import Callable
 from contextvars import copy_context
-from typing import Any, NamedTuple
+from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..awaited import AsyncStore
 from ..calls import Call, Script
@@ -15,6 +15,9 @@ from ..engines.installers import migration_statements
 from ..errors import Busy, InvalidOption
 from ..store import Store, open
 from ..target import Target, is_postgres
+
+if TYPE_CHECKING:
+    from ..runner.inline import Inline
 
 _MAIN, _DETACHED = "main", "detached"
 
@@ -36,10 +39,12 @@ class Database:
         self.target = target
         self.options = options  # the other arguments of open()
         self._stores: dict[str, _Opened] = {}
-        self.inline: Any = None
+        self.inline: Inline | None = None
 
     def store(self, tx: object = None) -> Store:
         """Return the store for a call in `tx`."""
+        if self.inline and (joined := self.inline.joined_store()):
+            return joined
         opened = self._stores.get(_MAIN) or self._open(tx)
         if opened is self._stores.get(_DETACHED):
             execute_in_tx(opened.store, lambda: _INSTALL.within(tx))
@@ -47,6 +52,8 @@ class Database:
 
     async def async_store(self, tx: object = None) -> AsyncStore:
         """Like `store`, without blocking the event loop."""
+        if self.inline and (joined := self.inline.joined_store()):
+            return AsyncStore(joined)
         opened = self._stores.get(_MAIN) or await self._open_async(tx)
         if opened is self._stores.get(_DETACHED):
             await execute_in_tx(opened.async_store, lambda: _INSTALL.within(tx))

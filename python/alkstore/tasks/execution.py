@@ -28,6 +28,7 @@ from ..runner.settings import QueueSettings
 from ..worker import Route
 from ..worker.executors.coroutines import in_thread
 from .arguments import WrongType
+from .orm import check_django_connections
 from .task import Definition
 
 _AsyncCall: TypeAlias = Callable[[Callable[[], Any], JobHandle[Any]], Awaitable[Any]]
@@ -42,6 +43,7 @@ def route(
     job: JobHandle[Any],
 ) -> Route:
     """Choose the handler for a job. Raises Fail if malformed, and Snooze or Retry if unknown."""
+    check_django_connections()
     if is_timer_job(job):
         return Route(run_timer_job)
     if is_notice(job):

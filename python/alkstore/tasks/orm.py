@@ -1,0 +1,55 @@
+"""Replaces the lost connections of tasks that use Django's ORM.
+
+Django checks a connection once per request, and a worker has no requests. Each connection belongs
+to a thread, and an async task may use any thread, so the check cannot run before the task. It
+extends Django's own health check instead, which precedes every cursor and transaction.
+"""
+
+from __future__ import annotations
+
+import sys
+from contextlib import suppress
+from functools import cache, wraps
+from typing import Any
+
+from ..runner.attempts import running_job
+
+
+def check_django_connections() -> None:
+    """From now on, check each connection when a job first uses it."""
+    if "django.db" in sys.modules:
+        _extend_health_check()
+
+
+@cache
+def _extend_health_check() -> None:
+    from django.db.backends.base.base import BaseDatabaseWrapper
+
+    original = getattr(BaseDatabaseWrapper, "close_if_health_check_failed", None)
+    if original is None:  # before Django 4.1
+        return
+
+    @wraps(original)
+    def check(connection: Any) -> None:
+        original(connection)
+        # Without a worker, the connections are those of a test or a request.
+        if (job := running_job()) is not None and not job._is_in_test:
+            checked = vars(job).setdefault("_checked_connections", set())
+            if id(connection) not in checked:
+                checked.add(id(connection))
+                _close_if_lost(connection)
+
+    BaseDatabaseWrapper.close_if_health_check_failed = check
+
+
+def _close_if_lost(connection: Any) -> None:
+    driver = connection.connection
+    if driver is None or connection.in_atomic_block:
+        return
+    # Otherwise the check would begin a transaction. The two differ while Django is connecting.
+    may_query = connection.autocommit and getattr(driver, "autocommit", True)
+    if getattr(driver, "closed", False) or (may_query and not connection.is_usable()):
+        with suppress(Exception):
+            connection.close()
+        if connection.vendor == "postgresql" and (pool := getattr(connection, "pool", None)):
+            pool.check()  # its idle connections have probably been lost too
