@@ -234,7 +234,7 @@ class Dispatcher:
             route = self._routes.find(claimed.job)
             executor = self._executors[route._is_async]
             if route.timeout_s is not None and not executor.always_ends_handlers:
-                self._time_limits.started(claimed, route.timeout_s, executor)
+                self._time_limits.started(claimed, route, executor)
             executor.submit(claimed, route)
 
     def _on_outcome(self, outcome: Outcome) -> None:

@@ -22,7 +22,8 @@ class Route:
         InvalidOption: `timeout_s` is not a positive duration.
     """
 
-    # Called in the worker's process, with the job and the cause, if a child ends during the job.
+    # Called in the worker's process, with the job and the cause, if a child ends during the job
+    # or an overdue handler is abandoned. It must not block.
     _on_killed: Callable[[JobHandle[Any], BaseException], object] | None = None
 
     def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:

@@ -13,8 +13,9 @@ from ..consume.claimed_job import ClaimedJob
 from ..errors import WorkerStalled
 from .completer import Completer
 from .executors import Executor
+from .handlers import Route
 from .in_flight import InFlight
-from .outcomes import outcome_of, outcome_without_lifespan, timeout_error
+from .outcomes import outcome_of, outcome_without_lifespan, report_kill, timeout_error
 from .state import Settings, Shutdown, spare_threads
 
 log = logging.getLogger("alkstore")
@@ -30,6 +31,7 @@ class _Limit(NamedTuple):
     timeout_s: float
     overdue_at: float
     executor: Executor
+    route: Route
 
 
 class TimeLimits:
@@ -51,8 +53,10 @@ class TimeLimits:
         self._overdue: dict[ClaimedJob, _Limit] = {}  # used only by the dispatcher, oldest first
         self._is_held_up = False  # a job would be overdue if its loop had not been blocked
 
-    def started(self, claimed: ClaimedJob, timeout_s: float, executor: Executor) -> None:
-        self._limits[claimed] = _Limit(timeout_s, time.monotonic() + timeout_s + _GRACE_S, executor)
+    def started(self, claimed: ClaimedJob, route: Route, executor: Executor) -> None:
+        assert route.timeout_s is not None
+        overdue_at = time.monotonic() + route.timeout_s + _GRACE_S
+        self._limits[claimed] = _Limit(route.timeout_s, overdue_at, executor, route)
 
     def finished(self, claimed: ClaimedJob) -> None:
         self._limits.pop(claimed, None)
@@ -116,6 +120,7 @@ class TimeLimits:
             limit.executor.abandon(claimed)
             # Not `error`, whose traceback the handler's thread would change by raising it.
             claimed.job._time_out(claimed.job._timeout or timeout_error(limit.timeout_s))
+            report_kill(limit.route, claimed, error)
             if self._lifespan.has_ended_early():
                 self._completer.add(outcome_without_lifespan(claimed, error))
             else:

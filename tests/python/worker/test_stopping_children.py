@@ -128,6 +128,15 @@ def test_a_late_interruption_reaches_neither_the_next_job_nor_the_protocol(
     assert errors <= {"TimeoutError: the handler took longer than 0.05 s", None}
 
 
+@sqlite_only
+def test_the_route_learns_of_an_abandoned_thread(store, queue):
+    job_id = queue.enqueue({"do": "wait", "timeout_s": 0.01})
+    with running(store, HANDLERS):
+        kills = until(lambda: notes("kills"))
+        note("go")
+    assert kills == [[job_id, "TimeoutError('the handler took longer than 0.01 s')"]]
+
+
 def test_an_interruption_waits_for_the_end_of_a_message_and_is_raised_once():
     shared, sent = mmap.mmap(-1, SHARED_BYTES), []
     interruptions = Interruptions(shared)

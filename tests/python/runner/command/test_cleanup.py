@@ -94,7 +94,7 @@ SETTINGS = """
 SECRET_KEY = "test"
 INSTALLED_APPS = ["alkstore.django"]
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}}
-TASKS = {"default": {"BACKEND": "alkstore.django.tasks.Backend"}}
+TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 ALKSTORE_MIDDLEWARE = ["hooks.{middleware}"]
 """
 PROGRAMS = {

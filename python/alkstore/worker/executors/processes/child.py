@@ -220,8 +220,11 @@ class _Child:
         raised = self._interruptions.raised
         if job._timeout is None and (raised or ("_loop" in vars(self) and self._loop.is_stopped)):
             if isinstance(error, Exception):
-                message = "%s: the handler raised an exception during its cleanup"
-                log.warning(message, ClaimedJob(job, 0.0), exc_info=error)
+                log.warning(
+                    "%s: the handler raised an exception during its cleanup",
+                    ClaimedJob(job, 0.0),
+                    exc_info=error,
+                )
             return Finished("release", is_stopped=True)
         if raised and job._timeout:  # even if the handler has caught the interruption
             cause = job._timeout.__context__ if error is job._timeout else error

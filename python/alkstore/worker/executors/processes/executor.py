@@ -25,6 +25,7 @@ from ...outcomes import (
     outcome_of_failure,
     outcome_of_lost_claim,
     outcome_without_lifespan,
+    report_kill,
     timeout_error,
 )
 from ...state import Settings, Shutdown
@@ -314,8 +315,11 @@ class Slot:
                 if outcome.call != "release":
                     self._lost_lifespans = 0
                 if child.excessive_mb and not child.exited:
-                    message = "%s: the child process has grown to %d MiB; replacing it"
-                    log.info(message, submission.claimed, child.excessive_mb)
+                    log.info(
+                        "%s: the child process has grown to %d MiB; replacing it",
+                        submission.claimed,
+                        child.excessive_mb,
+                    )
                 is_last = child.exited or child.has_lost_lifespan or child.excessive_mb
                 # This comes first, because an outcome makes the worker start its next job.
                 jobs_left = 0 if is_last else self._max_jobs - jobs
@@ -359,7 +363,7 @@ class Slot:
             outcome = outcome_of(claimed, error, self._settings.tracebacks)
         else:
             error, outcome = JobInterrupted(reason), _outcome_of_stop(claimed, reason)
-        _report_kill(submission, error)
+        report_kill(submission.route, claimed, error)
         return outcome
 
     def _wait_for_handler(
@@ -393,8 +397,11 @@ class Slot:
                 limit_at, kill_at = inf, now + cleanup_s if is_cleaning_up else now
             if now >= kill_at or (reason and self._shutdown.skips_cleanup):
                 if child.is_interrupted and now >= kill_at:
-                    message = "%s: the handler did not stop in %g s; killing its process"
-                    log.warning(message, submission.claimed, cleanup_s)
+                    log.warning(
+                        "%s: the handler did not stop in %g s; killing its process",
+                        submission.claimed,
+                        cleanup_s,
+                    )
                 if (reason := reason or "timeout") == "timeout":
                     child.dump_stacks()
                 child.kill()
@@ -467,15 +474,6 @@ class Slot:
 
 def _outcome_of_stop(claimed: ClaimedJob, reason: Reason | None) -> Outcome:
     return (outcome_of_lost_claim if reason == "cancelled" else released_at_shutdown)(claimed)
-
-
-def _report_kill(submission: Submission, error: BaseException) -> None:
-    if on_killed := submission.route._on_killed:
-        try:
-            on_killed(submission.claimed.job, error)
-        except BaseException:
-            message = "%s: the end of the handler's process could not be reported"
-            log.warning(message, submission.claimed, exc_info=True)
 
 
 def _log_idle_death(exited: Exited) -> None:
