@@ -5,13 +5,41 @@ from __future__ import annotations
 import builtins
 import re
 
+from .stored_job import StoredJob
+
 _TRACEBACK = re.compile(r"^(  \+ Exception Group )?Traceback \(most recent call last\):$", re.M)
 # Without a stored traceback, a SyntaxError starts with indented source lines.
 _CLASS = re.compile(r"(?: .*\n)*([\w.<>]+)(?:: |$)", re.M)
+_LAPSED = "the claim expired"
+_WITHOUT_EXCEPTION = re.compile(rf"({_LAPSED}|expired|max attempts exceeded)$|the handler's process ")
 
 
-def parse_error(text: str, default: str) -> tuple[str, str]:
-    """Return a class path and a traceback. `default` is for a text that names no exception."""
+def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
+    """Return a class path and a traceback for each failed attempt, and for any other failure."""
+    status, job, history = stored
+    failures = [each for each in history if each.outcome in ("retried", "dead", "lapsed")]
+    texts = [
+        _LAPSED if each.outcome == "lapsed" else each.error or "no reason given"
+        for each in failures
+    ]
+    # An expiry ends no attempt, and a job can outlast its history.
+    if job and status.error and status.error not in [each.error for each in failures]:
+        texts.append(status.error)
+    deaths = {each.error for each in failures if each.outcome == "dead"}
+    if job and job.last_error:  # a last retry sets both errors
+        deaths = (deaths | {job.last_error}) - {job.retry_error}
+    errors = [_parse(text, "alkstore.Fail" if text in deaths else "alkstore.Retry") for text in texts]
+    if status.state == "cancelled":
+        errors.append(("asyncio.CancelledError", "the job was cancelled\n"))
+    if status.result_error:
+        errors.append(("alkstore.InvalidPayload", f"{status.result_error}\n"))
+    return errors
+
+
+def _parse(text: str, default: str) -> tuple[str, str]:
+    """`default` is the class of a text that names none."""
+    if _WITHOUT_EXCEPTION.match(text):
+        default = "alkstore.AlkstoreError"
     start = _TRACEBACK.search(text)
     summary, trace = (text[: start.start()], text[start.start() :]) if start else (text, "")
     found = _CLASS.match(summary)

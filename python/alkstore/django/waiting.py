@@ -13,6 +13,7 @@ from ..calls.status import Status
 from ..runner import waiting
 from . import store
 from .database import alias
+from .stored_job import read_status
 
 
 def wait(queue: str | None, job_id: int, timeout_s: Duration | None) -> Status[Any]:
@@ -36,8 +37,7 @@ def _read_in_transaction(
     ):
         return None
     limit_s = waiting.time_limit(timeout_s)
-    call = store._calls.get_statuses([(queue, integer("job_id", job_id))])
-    status: Status[Any] = store._execute(lambda: call)[0]
+    status = read_status(queue, integer("job_id", job_id))
     if status.state not in ("waiting", "running"):
         return status
     if limit_s == 0:

@@ -1,0 +1,354 @@
+"""Tests of results, waits and progress in Django. test_results.py runs them."""
+
+# ruff: noqa: PT027 (there is no pytest)
+
+import asyncio
+import json
+import os
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager, suppress
+from datetime import timedelta
+from unittest import skipUnless
+from unittest.mock import patch
+from uuid import uuid4
+
+from asgiref.sync import async_to_sync
+from django.core.management import call_command
+from django.db import DatabaseError, connection, transaction
+from django.db.transaction import TransactionManagementError
+from django.test import TestCase, TransactionTestCase, override_settings
+from django.utils import timezone
+from shop.models import Order
+
+import alkstore
+from alkstore import AlkstoreError, Fail, InvalidOption, InvalidPayload, Retry, Snooze
+from alkstore.django import store
+from alkstore.django.database import target
+from alkstore.django.tasks import current_job, task_options
+from alkstore.django.testing import run_tasks
+
+try:
+    from django.tasks import default_task_backend as backend
+    from django.tasks import task
+    from django.tasks.exceptions import TaskResultDoesNotExist, TaskResultMismatch
+except ImportError:
+    from django_tasks import default_task_backend as backend
+    from django_tasks import task
+    from django_tasks.exceptions import TaskResultDoesNotExist, TaskResultMismatch
+
+queue = store.queue("default")
+ERRORS = [
+    ValueError("two\nlines"),
+    KeyError(),
+    json.JSONDecodeError("bad", "", 0),
+    SyntaxError("bad", ("file.py", 1, 1, "a b")),
+    ExceptionGroup("both", [OSError(), KeyError()]),
+    Fail("example.org: no such user"),
+    Fail("Declined"),
+]
+CYCLE = []
+CYCLE.append(CYCLE)
+UNSTORABLE = [object(), float("nan"), b"\xff", "x" * 2**20, CYCLE, {(1,): 1}, 10**5000]
+
+
+@task
+def echo(value=None, **options):
+    return value
+
+
+@task
+async def echo_async(value, sleep_s=0):
+    await asyncio.sleep(sleep_s)
+    return value
+
+
+@task_options(keep_result=False, name="private")
+@task
+def secret():
+    return "secret"
+
+
+@task
+def throw(index):
+    raise ERRORS[index]
+
+
+@task
+def unstorable(index):
+    return UNSTORABLE[index]
+
+
+@task_options(max_attempts=3)
+@task
+def flaky():
+    if errors := [Snooze(1), OSError("down"), Retry("later")][current_job().attempt - 1 :]:
+        raise errors[0]
+    return "at last"
+
+
+@task
+def explicit():
+    current_job().set_result("explicit")
+    current_job().ack()
+    return "ignored"
+
+
+@task
+def report_progress():
+    job = current_job()
+    with alkstore.open(target()) as other, transaction.atomic():
+        Order.objects.count()
+        assert job.set_progress(1)
+        Order.objects.create(email="ada")
+        assert job.set_progress(2)
+        assert job.heartbeat()
+        return job.progress, other.queue(job.queue).get_status(job.id).progress
+
+
+@task
+def progress_after_ack():
+    with transaction.atomic():
+        assert current_job().ack(tx=connection)
+        assert not current_job().set_progress(1)
+
+
+@task
+def leave_transaction_open():
+    connection.cursor().execute("BEGIN")
+    Order.objects.create(email="lost")
+    return 1
+
+
+@task
+def crash():
+    os._exit(3)
+
+
+def fresh(result):
+    result.refresh()
+    return result
+
+
+def outcome(result):
+    return fresh(result).status, result.attempts, [each.exception_class for each in result.errors]
+
+
+def claim():
+    queue.set_history(3600)
+    return queue.claim_one("w")
+
+
+@contextmanager
+def role(*kinds):
+    name = f"results_{uuid4().hex}"
+    with transaction.atomic(), connection.cursor() as cursor:
+        cursor.execute(f"CREATE ROLE {name}")
+        for kind in kinds:
+            cursor.execute(f"SELECT alkstore.grant_{kind}('{name}')")
+        cursor.execute(f"SET LOCAL ROLE {name}")
+        yield
+        transaction.set_rollback(True)
+
+
+class Results(TestCase):
+    def test_a_result_follows_its_job(self):
+        result = echo.get_result(echo.enqueue((1,), two=2).id)
+        assert (result.task, result.args, result.kwargs) == (echo, [[1]], {"two": 2})
+        assert outcome(result) == ("READY", 0, [])
+        assert result.started_at is result.last_attempted_at is result.finished_at is None
+        job = claim()
+        assert outcome(result) == ("RUNNING", 1, [])
+        assert (result.worker_ids, result.started_at) == (["w"], job.claimed_at)
+        job.release()
+        assert outcome(result) == ("READY", 0, [])
+        run_tasks()
+        assert (outcome(result), result.return_value) == (("SUCCESSFUL", 1, []), [1])
+        assert job.created_at == result.enqueued_at <= result.started_at <= result.finished_at
+        assert backend.get_result(int(result.id)) == result
+        assert async_to_sync(echo.aget_result)(result.id) == result
+
+    def test_false_values_and_unusual_text_are_kept(self):
+        values = [None, 0, False, "", [], {}, "é\0", 2**70]
+        results = [each.enqueue(value) for each in (echo, echo_async) for value in values]
+        run_tasks()
+        assert [fresh(each).return_value for each in results] == values * 2
+
+    def test_the_task_has_the_options_of_a_live_job(self):
+        due = timezone.now().replace(microsecond=0) + timedelta(days=1)
+        changed = echo.using(priority=3, queue_name="emails", run_after=due)
+        assert echo.get_result(changed.enqueue().id).task == changed
+
+    def test_enqueued_at_outlasts_the_job(self):
+        early = timezone.now() - timedelta(days=1)
+        tasks = [echo, *(each.using(run_after=early) for each in (echo, secret, explicit))]
+        results = [each.enqueue() for each in tasks]
+        times = [queue.get_job(int(each.id)).created_at for each in results]
+        run_tasks()
+        assert [fresh(each).enqueued_at for each in results] == times
+        assert [each.return_value for each in results] == [None, None, None, "explicit"]
+        assert queue.get_status(int(results[0].id)).created_at is None  # it needed no write
+
+    @override_settings(USE_TZ=False)
+    def test_times_are_naive_without_use_tz(self):
+        result = echo.enqueue()
+        run_tasks()
+        assert timedelta(0) <= timezone.now() - fresh(result).finished_at < timedelta(minutes=9)
+
+    def test_each_failed_attempt_is_an_error_but_a_snooze_is_not(self):
+        result = flaky.enqueue()
+        run_tasks(fast_forward=True)
+        assert outcome(result) == ("SUCCESSFUL", 3, [OSError, Retry])
+        assert result.return_value == "at last"
+
+    def test_errors_have_their_class(self):
+        for index, error in enumerate(ERRORS):
+            result = throw.enqueue(index)
+            with suppress(type(error)):
+                run_tasks()
+            assert outcome(result) == ("FAILED", 1, [type(error)]), result.errors
+
+    def test_a_dead_job_outlasts_its_history_and_can_be_revived(self):
+        result = echo.enqueue()
+        claim().fail("OSError: down")
+        queue.purge_history(0)
+        assert outcome(result) == ("FAILED", 1, [OSError])
+        queue.revive(int(result.id))
+        assert (fresh(result).status, result.finished_at) == ("READY", None)
+
+    def test_a_cancelled_job_has_failed(self):
+        running, waiting = echo.enqueue(1), echo.enqueue(2)
+        claim()
+        for result, attempts, args in (running, 1, [1]), (waiting, 0, []):
+            queue.cancel(int(result.id))
+            assert outcome(result) == ("FAILED", attempts, [asyncio.CancelledError])
+            assert echo.get_result(result.id).args == args
+            assert result.enqueued_at <= result.finished_at
+
+    def test_a_job_that_ends_between_two_reads_is_found(self):
+        result, job, get_job = echo.enqueue(1), claim(), type(queue).get_job
+        with patch.object(type(queue), "get_job", lambda *args: (job.ack(), get_job(*args))[1]):
+            assert outcome(result) == ("SUCCESSFUL", 1, [])
+
+    def test_a_value_that_cannot_be_stored_does_not_fail_the_task(self):
+        results = [unstorable.enqueue(index) for index in range(len(UNSTORABLE))]
+        with self.assertLogs("alkstore", "WARNING") as logs:
+            run_tasks()
+        assert [each.levelname for each in logs.records] == ["WARNING"]
+        for result in results:
+            assert outcome(result) == ("SUCCESSFUL", 1, [InvalidPayload])
+            assert result.return_value is None
+
+    def test_a_task_finds_only_its_own_jobs(self):
+        result = echo.using(tenant=7).enqueue(1)
+        run_tasks()
+        assert echo.get_result(result.id).task.tenant == "7"
+        assert echo.using(tenant=7).get_result(result.id).return_value == 1
+        self.assertRaises(TaskResultDoesNotExist, echo.using(tenant=8).get_result, result.id)
+        self.assertRaises(TaskResultMismatch, secret.get_result, result.id)
+
+    def test_erased_and_purged_jobs_do_not_exist(self):
+        erased, purged = echo.using(tenant=7).enqueue(1), echo.enqueue(1)
+        run_tasks()
+        queue.erase_tenant(7)
+        self.assertRaises(TaskResultDoesNotExist, erased.refresh)
+        queue.purge_history(0)
+        self.assertRaises(TaskResultDoesNotExist, purged.refresh)
+
+    def test_malformed_ids_and_other_programs_jobs_do_not_exist(self):
+        own = echo.enqueue().id
+        ids = ["", "x", "-1", "0", "²", "9" * 19, "9" * 5000, None, True, 1.0, uuid4(), f" {own}"]
+        payloads = [1, {}, {"task": "os.getpid"}, {"task": "gone"}, {"task": "private", "args": 1}]
+        ids += queue.enqueue_batch(payloads)
+        other = store.queue("other")
+        other.set_history(60)
+        ids += other.enqueue_batch([1, 2])
+        other.cancel(ids[-1])
+        for each in ids:
+            self.assertRaises(TaskResultDoesNotExist, backend.get_result, each)
+
+    @override_settings(ALKSTORE_HISTORY={})
+    def test_an_operator_can_turn_history_on(self):
+        result = echo.enqueue(1)
+        assert not backend.supports_get_result
+        self.assertRaisesRegex(NotImplementedError, "ALKSTORE_HISTORY", result.refresh)
+        with self.assertNoLogs("alkstore", "WARNING"):
+            run_tasks()
+        queue.set_history(60)
+        result = echo.enqueue(2)
+        run_tasks()
+        assert fresh(result).return_value == 2
+
+    def test_a_queue_without_history_has_no_results(self):
+        assert backend.supports_get_result
+        with override_settings(ALKSTORE_HISTORY={"emails": 60}):
+            assert not backend.supports_get_result
+            self.assertRaisesRegex(NotImplementedError, "'default'", echo.enqueue().refresh)
+
+    @skipUnless(connection.vendor == "postgresql", "SQLite has no roles")
+    def test_results_need_grant_viewer(self):
+        result = echo.enqueue(1)
+        run_tasks()
+        with role("viewer"):
+            assert fresh(result).return_value == 1
+        with role("application"), self.assertRaises(DatabaseError) as raised:
+            result.refresh()
+        assert "grant_viewer" in raised.exception.__notes__[-1]
+        with role("producer"), override_settings(ALKSTORE_HISTORY={}):
+            self.assertRaises(NotImplementedError, result.refresh)
+            echo.enqueue()  # the transaction is intact
+
+    def test_a_wait_in_a_transaction_needs_an_ended_job(self):
+        for wait in echo.wait, async_to_sync(echo.await_job):
+            result = echo.enqueue(1)
+            self.assertRaises(TransactionManagementError, wait, result.id, timeout_s=30)
+            self.assertRaises(TimeoutError, wait, result.id, timeout_s=0)
+            self.assertRaises(InvalidOption, wait, result.id, timeout_s=-1)
+            run_tasks()
+            assert wait(result.id, timeout_s=30).result == 1
+
+
+class Workers(TransactionTestCase):
+    def work(self, *options):
+        call_command("alkstore_worker", "--burst", "--no-scheduler", *options, verbosity=0)
+
+    def test_a_worker_stores_values_and_tracebacks(self):
+        values = [echo.enqueue(1), echo_async.enqueue(2)]
+        failed = [throw.enqueue(index) for index in range(len(ERRORS))]
+        slow = echo_async.using(timeout_s=0.05).enqueue(0, 60)
+        with ThreadPoolExecutor() as pool:
+            waited = pool.submit(echo.wait, values[0].id, timeout_s=60)
+            self.work()
+        assert waited.result().result == 1
+        assert async_to_sync(echo_async.await_job)(values[1].id, timeout_s=60).result == 2
+        assert [*map(outcome, failed)] == [("FAILED", 1, [type(each)]) for each in ERRORS]
+        trace = failed[0].errors[0].traceback
+        assert trace.startswith("Traceback")
+        assert trace.endswith("    raise ERRORS[index]\nValueError: two\nlines\n")
+        assert outcome(slow) == ("FAILED", 1, [TimeoutError])
+
+    def test_child_processes_and_expired_jobs(self):
+        lapsed = echo.enqueue()
+        claim().heartbeat(1)
+        later = timezone.now() + timedelta(days=1)
+        expired = echo.using(expires_s=1, run_after=later).enqueue()
+        value, crashed = report_progress.enqueue(), crash.enqueue()
+        self.work("--processes", "--concurrency=1")
+        assert fresh(value).return_value[0] == 2
+        assert outcome(crashed) == ("FAILED", 1, [AlkstoreError])
+        for result, attempts in (lapsed, 1), (expired, 0):
+            while not fresh(result).is_finished:
+                queue.sweep_expired()
+                with suppress(TimeoutError):
+                    echo.wait(result.id, timeout_s=0.1)
+            assert outcome(result) == ("FAILED", attempts, [AlkstoreError]), result
+
+    def test_a_job_does_not_wait_for_its_own_transaction(self):
+        is_sqlite = connection.vendor == "sqlite"
+        for options in [{}, {"transaction_mode": "DEFERRED"}][: 1 + is_sqlite]:
+            results = []
+            for each in report_progress, progress_after_ack, leave_transaction_open:
+                results.append(each.enqueue())
+                with patch.dict(connection.settings_dict["OPTIONS"], options):
+                    self.work()
+            assert [*map(outcome, results)] == [("SUCCESSFUL", 1, [])] * 3, results
+            assert results[0].return_value == [2, None if is_sqlite else 2]

@@ -1,0 +1,24 @@
+"""Runs result_cases.py inside the example Django project."""
+
+from pathlib import Path
+
+import pytest
+
+from tests.python.django.test_django import Manage, database, manage, output, python
+
+__all__ = ["database", "manage", "python"]  # fixtures
+
+SETTINGS = """
+from settings import *
+
+SQLITE["TEST"] = {"NAME": SQLITE["NAME"]}  # workers and waits need a file
+ALKSTORE_HISTORY = 3600
+TASKS["default"]["OPTIONS"] = {"max_attempts": 1, "visibility_timeout_s": 30}
+"""
+
+
+def test_results(manage: Manage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    (tmp_path / "result_settings.py").write_text(SETTINGS)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
+    command = manage("test", "--noinput", "--settings=result_settings", "result_cases")
+    assert "\nOK" in output(command)
