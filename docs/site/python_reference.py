@@ -51,6 +51,9 @@ TOPICS = {
     "pytest_plugin:alkstore_url",
     "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
     "django.tasks:Cron django.tasks:Daily django.tasks:TaskSchedule django.tasks:current_job "
+    "django.tasks:AlkstoreTask django.tasks:PreparedCall django.tasks:Batch "
+    "django.tasks:continue_with django.tasks:acontinue_with django.tasks:TaskContext "
+    "django.tracing:OpenTelemetry "
     "django.tasks:on_dead django.tasks:DeadJob "
     "django.tasks:run django.testing:run_tasks django.urls:urlpatterns",
     "Dashboard and command line": "web:app cli:main cli:parser",
@@ -125,6 +128,8 @@ class Reference:
         yield from self._doc(path, doc)
         cls = get_origin(value) or value
         members = api.members(cls if inspect.isclass(cls) else type(value))
+        if path == "alkstore.django.tasks.Batch":  # its headings must differ from tasks.Batch's
+            name = "django.tasks.Batch"
         members.sort(key=lambda each: each.name != "enqueue")  # what most readers look for
         if name == "Store":
             members = [each for each in members if each.owner.__module__ not in STORE_TOPICS]

@@ -71,6 +71,11 @@ class Tree:
 
     def _admit(self, task: Producer) -> Producer:
         _check_no_deduplication(task)
+        if type(self._database) is not type(task._database):
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} belongs to the other task API: a batch cannot "
+                "mix Django's tasks with those of an App"
+            )
         if not self._database.is_same(task._database):
             raise InvalidOption(
                 f"invalid_option: task {task.name!r} belongs to an app with another database: all "
@@ -90,7 +95,10 @@ class Tree:
                 for tasks, payloads in self._groups()
             ]
             job_ids = execute_in_tx(store, partial(self._describe, store, contexts))
-            return self._report(contexts, job_ids)
+            roots = self._report(contexts, job_ids)
+        if inline := self._database.inline:
+            inline.run(self._new_jobs(), self._tx)
+        return roots
 
     async def aenqueue(self) -> list[int]:
         store = await self._database.async_store(self._tx)
@@ -100,7 +108,13 @@ class Tree:
                 for tasks, payloads in self._groups()
             ]
             job_ids = await execute_in_tx(store, partial(self._describe, store, contexts))
-            return self._report(contexts, job_ids)
+            roots = self._report(contexts, job_ids)
+        if inline := self._database.inline:
+            await inline.arun(self._new_jobs(), self._tx)
+        return roots
+
+    def _new_jobs(self) -> list[tuple[str, int]]:
+        return [(self._tasks[at].queue, job_id) for at, job_id in enumerate(self._job_ids)]
 
     def _groups(self) -> list[tuple[list[Producer], list[dict[str, Any]]]]:
         return [

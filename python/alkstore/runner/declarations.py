@@ -97,6 +97,14 @@ def exception_classes(retry_on: Any) -> tuple[type[BaseException], ...] | None:
     return classes
 
 
+def check_keep_result(keep_result: object) -> bool | None:
+    if not isinstance(keep_result, bool | None):
+        raise InvalidOption(
+            f"invalid_option: keep_result must be True or False, not {short_repr(keep_result)}"
+        )
+    return keep_result
+
+
 def check_expiry(options: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the options of a job, or raise InvalidOption if it could never run."""
     if options.get("expires_s") is None:

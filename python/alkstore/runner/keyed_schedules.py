@@ -66,12 +66,7 @@ class KeyedSchedules:
     def set(
         self, key: ScheduleKey, when: Schedule, payload: dict[str, Any], options: Mapping[str, Any]
     ) -> Any:
-        for option in _DELAYS:
-            if options.get(option) is not None:
-                raise InvalidOption(
-                    f"invalid_option: a schedule decides when its jobs run, so it cannot have "
-                    f"{option}: remove that option from using()"
-                )
+        check_no_delay(options)
         if (size := len(payload_text(payload).encode())) > _MAX_PAYLOAD_BYTES:
             raise InvalidPayload(
                 f"invalid_payload: the call has {size} bytes, but a schedule allows only "
@@ -167,6 +162,15 @@ class KeyedSchedules:
             and self._is_own(task)
             and tenant in (None, split_tenant(task.queue)[1])
         ]
+
+
+def check_no_delay(options: Mapping[str, Any]) -> None:
+    for option in _DELAYS:
+        if options.get(option) is not None:
+            raise InvalidOption(
+                f"invalid_option: a schedule decides when its jobs run, so it cannot have "
+                f"{option}: remove that option from using()"
+            )
 
 
 def _describe(task: Declaration, stored: StoredSchedule) -> TaskSchedule:

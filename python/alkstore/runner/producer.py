@@ -52,6 +52,8 @@ class QueueFinder(Protocol):
 class Stores(Protocol):
     """The database that holds a task's jobs."""
 
+    inline: Any  # runs the new jobs in inline mode, and is None otherwise
+
     def store(self, tx: object = None) -> Store: ...
     async def async_store(self, tx: object = None) -> StoreCalls[AsyncTx]: ...
     def is_same(self, other: Any) -> bool: ...
@@ -135,6 +137,8 @@ class Producer:
             queue = self._find_queue(self._store(), self.queue)
             job_id = debounce.enqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
+        if inline := self._definition.database.inline:
+            inline.run(self._new_jobs(job_ids), self._options.get("tx"))
         return job_id
 
     async def _aenqueue(self, payload: dict[str, Any]) -> int | None:
@@ -142,17 +146,27 @@ class Producer:
             queue = self._find_queue(await self._async_store(), self.queue)
             job_id = await debounce.aenqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
+        if inline := self._definition.database.inline:
+            await inline.arun(self._new_jobs(job_ids), self._options.get("tx"))
         return job_id
 
     def _enqueue_batch(self, payloads: list[dict[str, Any]], tasks: list[Self]) -> list[int]:
         with self._enqueueing(payloads, tasks) as (payloads, job_ids):
             job_ids += self._send_batch(self._store(), payloads, tasks)
+        if inline := self._definition.database.inline:
+            inline.run(self._new_jobs(job_ids, tasks), self._options.get("tx"))
         return job_ids
 
     async def _aenqueue_batch(self, payloads: list[dict[str, Any]], tasks: list[Self]) -> list[int]:
         async with self._aenqueueing(payloads, tasks) as (payloads, job_ids):
             job_ids += await self._send_batch(await self._async_store(), payloads, tasks)
+        if inline := self._definition.database.inline:
+            await inline.arun(self._new_jobs(job_ids, tasks), self._options.get("tx"))
         return job_ids
+
+    def _new_jobs(self, job_ids: list[int], tasks: Sequence[Self] = ()) -> list[tuple[str, int]]:
+        jobs = zip(tasks or [self] * len(job_ids), job_ids, strict=True)
+        return [(task.queue, job_id) for task, job_id in jobs]
 
     def _prepare(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> PreparedCall:
         return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
@@ -163,10 +177,13 @@ class Producer:
 
     def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
         self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
-        options = {**self._definition.queue_options, **self._options, "tx": None}
+        options = self._all_options() | {"tx": None}
         return self._schedules(store).set(
             key, when, self._payload(args, kwargs) | self._extras, options
         )
+
+    def _all_options(self) -> dict[str, Any]:
+        return {**self._definition.queue_options, **self._options}
 
     def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         args, kwargs = self._encode(args, kwargs)

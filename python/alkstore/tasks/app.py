@@ -23,7 +23,7 @@ from typing import (
 )
 from uuid import UUID
 
-from ..calls.arguments import Duration, at_least, public_name, seconds, short_repr, sized_name
+from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
@@ -35,6 +35,7 @@ from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
+    check_keep_result,
     check_periodic_call,
     describe_limited,
     exception_classes,
@@ -421,10 +422,7 @@ class App:
         parameters = Parameters(name, function, local_names)
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
-        if not isinstance(keep_result := options.get("keep_result"), bool | None):
-            raise InvalidOption(
-                f"invalid_option: keep_result must be True or False, not {short_repr(keep_result)}"
-            )
+        keep_result = check_keep_result(options.get("keep_result"))
         declared = job_options(options)
         queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(

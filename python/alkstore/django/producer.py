@@ -1,0 +1,203 @@
+"""Enqueues Django's tasks through the shared `Producer`, in Django's current transaction."""
+
+from __future__ import annotations
+
+import sys
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Mapping, Sequence
+from dataclasses import replace
+from typing import Any, Self, TypeVar
+
+from asgiref.sync import async_to_sync, sync_to_async
+from django.db import transaction
+from django.utils import timezone
+
+from ..calls import Operation
+from ..calls.arguments import seconds, split_tenant
+from ..runner.batches import Tree
+from ..runner.continuation import Continuation
+from ..runner.debounce import DEBOUNCE_OPTIONS
+from ..runner.declarations import QUEUE_ARGUMENTS
+from ..runner.middleware import is_async_middleware
+from ..runner.producer import Declared, PreparedCall, Producer
+from ..store import Store, StoreCalls
+from . import store
+from .connections import overwrite
+from .database import DjangoStore, alias
+from .declarations import declared_limits, declared_middleware
+from .execution import new_result
+from .framework import BaseTaskBackend, TaskResult, normalize_json, task_enqueued
+
+T = TypeVar("T")
+
+JOB_OPTIONS = ("unique_key", "serial_key", "delay_s", "expires_s", *DEBOUNCE_OPTIONS)
+
+_PER_TENANT_LIMIT = "{{'per_tenant': True}} to a list in ALKSTORE_LIMITS[{queue!r}]"
+
+
+class StoringBackend(BaseTaskBackend):
+    """The base class of the backends that store their jobs in alkstore."""
+
+    def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
+        """Called at the end of an enqueue with the queue, ID and result of each new job."""
+
+
+class _AwaitedStore(DjangoStore):
+    """Sends each call from the event loop back to the thread that has the caller's connection."""
+
+    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
+        return sync_to_async(store._execute)(describe)
+
+
+class _Stores:
+    inline = None  # in Django, the backend decides this
+
+    def store(self, tx: object = None) -> Store:
+        return store
+
+    async def async_store(self, tx: object = None) -> StoreCalls[Any]:
+        return _AwaitedStore()
+
+    def is_same(self, other: object) -> bool:
+        return other is self
+
+
+_STORES = _Stores()
+
+
+class DjangoProducer(Producer):
+    """A Django task with the current settings. Tests change those, so it is not cached."""
+
+    def __init__(self, task: Any, backend: Any = None) -> None:
+        self.task, self.backend = task, backend or task.get_backend()
+        self.is_stored = isinstance(self.backend, StoringBackend)
+        defaults = self.backend.options if self.is_stored else {}
+        queue_options = {**defaults, **options_of(task, QUEUE_ARGUMENTS)}
+        tenant, changes = getattr(task, "tenant", None), getattr(task, "_changes", {})
+        declared = getattr(sys.modules.get(task.func.__module__), task.name, None)
+        if getattr(declared, "func", None) is not task.func:
+            declared = None if "timeout_s" in changes else task
+        timeout_s = getattr(declared, "timeout_s", None)
+        has_tenant = tenant is not None or split_tenant(task.queue_name)[1]
+        definition = Declared(
+            name=name_of(task),
+            timeout_s=None if timeout_s is None else seconds("timeout_s", timeout_s),
+            database=_STORES,
+            middleware=declared_middleware(),
+            find_queue=lambda store, name: store.queue(name, **queue_options),
+            limits=declared_limits() if has_tenant else {},
+            app_name="django",
+            queue_options=queue_options,
+            app_queues=self.backend.queues,
+            tenant_limit_hint=_PER_TENANT_LIMIT,
+        )
+        options = options_of(task, JOB_OPTIONS) | {"priority": int(task.priority)}
+        if task.run_after:
+            options["run_at"] = task.run_after.astimezone()  # naive without USE_TZ
+        super().__init__(
+            definition, task.queue_name, options, tenant, getattr(task, "timeout_s", None)
+        )
+        # The task of a running job has a tenant that did not come from using().
+        has_changes = tenant is None or "tenant" in changes
+        self._changes = changes if has_changes else {**changes, "tenant": tenant}
+        if getattr(declared, "backend", self.backend.alias) != self.backend.alias:
+            self._extras["backend"] = self.backend.alias
+
+    def enqueue(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        payload = self._payload(args, kwargs)
+        return _announce([(self, payload, _call(self._enqueue, self._aenqueue, payload))])[0]
+
+    def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
+        sender, payloads, tasks = self._batch(calls)
+        owners = tasks or [sender] * len(payloads)
+        if not any(each.is_stored for each in owners or [sender]):
+            return [
+                each.task.enqueue(*payload["args"], **payload["kwargs"])
+                for each, payload in zip(owners, payloads, strict=True)
+            ]
+        for each in tasks:
+            require_alkstore(each.task, "a batch with jobs for alkstore")
+        job_ids = _call(sender._enqueue_batch, sender._aenqueue_batch, payloads, tasks)
+        return _announce(zip(owners, payloads, job_ids, strict=True))
+
+    def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
+        return normalize_json(args), normalize_json(kwargs)
+
+    def _using(self, changes: Mapping[str, Any]) -> Self:
+        if not changes or changes is self._changes:
+            return self
+        task = self.task.using(**changes)
+        if "run_after" in changes and "delay_s" not in changes:  # a delay would take precedence
+            task = replace(task, delay_s=None)
+        return type(self)(task)
+
+
+class DjangoTree(Tree):
+    """A batch or a continuation. Inside `atomic()`, it uses a savepoint."""
+
+    def __init__(self, calls: Iterable[PreparedCall], after: Continuation | None = None) -> None:
+        super().__init__(_STORES, calls, after)
+
+    def send(self) -> list[TaskResult]:
+        """Enqueue all jobs, and return the results of the outermost calls."""
+        _call(self.enqueue, self.aenqueue)
+        # A continuation whose claim has expired has no IDs.
+        jobs = zip(self._tasks, self._payloads, self._job_ids, strict=False)
+        return _announce(jobs)[: self._roots]
+
+    def _admit(self, task: Producer) -> Producer:
+        if isinstance(task, DjangoProducer):
+            require_alkstore(task.task, "a batch or a continuation")
+        return super()._admit(task)
+
+    def _is_router(self, store: StoreCalls[Any]) -> bool:
+        return False  # Django's migrations install the schema in the database itself
+
+    def _is_in_transaction(self) -> bool:
+        return not transaction.get_autocommit(using=alias())
+
+
+def _call(sync: Callable[..., T], awaited: Callable[..., Any], *args: Any) -> T:
+    """Enqueue in an event loop if middleware needs one. An async caller's own loop is used."""
+    needs_loop = any(map(is_async_middleware, declared_middleware()))
+    return async_to_sync(awaited)(*args) if needs_loop else sync(*args)
+
+
+def _announce(jobs: Iterable[tuple[Any, dict[str, Any], int | None]]) -> list[TaskResult]:
+    """Return a result for each producer, payload and ID, and send the signal for each new job."""
+    results, now = [], timezone.now()
+    added: dict[StoringBackend, dict[tuple[str, int], TaskResult]] = defaultdict(dict)
+    for producer, payload, job_id in jobs:
+        backend = producer.backend
+        result = new_result(producer.task, backend.alias, payload["args"], payload["kwargs"])
+        overwrite(result, id=str(job_id or ""), enqueued_at=now)
+        results.append(result)
+        if job_id is not None:
+            added[backend][producer.queue, job_id] = result
+            task_enqueued.send(type(backend), task_result=result)
+    for backend, own in added.items():
+        backend._enqueued(list(own), list(own.values()))
+    return results
+
+
+def require_alkstore(task: Any, feature: str) -> None:
+    """Refuse another backend, with the error that Django raises for an unsupported feature."""
+    if not isinstance(backend := task.get_backend(), StoringBackend):
+        raise NotImplementedError(
+            f"task {name_of(task)!r} uses {type(backend).__name__}, which does not support "
+            f"{feature}: use AlkstoreBackend or InlineBackend from alkstore.django.tasks"
+        )
+
+
+def name_of(task: Any) -> str:
+    """Return the name that identifies a task in payloads."""
+    if stored_name := getattr(task, "stored_name", None):
+        return stored_name
+    module, _, name = task.module_path.partition(".")
+    # A worker's child process imports the main script under another name.
+    return f"{'__main__' if module == '__mp_main__' else module}.{name}"
+
+
+def options_of(task: Any, names: Iterable[str]) -> dict[str, Any]:
+    """Return those of the named options that a task sets. Tasks of other backends have none."""
+    return {name: value for name in names if (value := getattr(task, name, None)) is not None}

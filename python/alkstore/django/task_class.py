@@ -1,0 +1,328 @@
+"""The class of a Django task that has alkstore's options and methods."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Iterable, Mapping
+from dataclasses import FrozenInstanceError, dataclass, field, replace
+from datetime import datetime, timedelta
+from functools import partial
+from typing import Any, Generic, ParamSpec, Self, TypedDict, TypeVar, Unpack
+from uuid import UUID
+
+from asgiref.sync import sync_to_async
+from django.utils import timezone
+
+from ..calls.arguments import Duration, seconds, short_repr, split_tenant, whole_seconds_or_none
+from ..calls.status import Counts, Status
+from ..errors import InvalidOption
+from ..job import Attempt, JobRecord, Progress
+from ..queue import Queue
+from ..runner.batches import BaseBatch
+from ..runner.calendars import Cron, Daily
+from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_of
+from ..runner.keyed_schedules import TaskSchedule, check_no_delay
+from ..runner.producer import PreparedCall
+from . import results, store, waiting
+from .framework import Task, TaskResult
+from .producer import DjangoProducer, DjangoTree, StoringBackend, options_of, require_alkstore
+
+P = ParamSpec("P")
+R = TypeVar("R")
+
+
+class DjangoOptions(TypedDict, total=False):
+    """The arguments of Django's `Task.using`."""
+
+    priority: int | None
+    queue_name: str | None
+    run_after: datetime | None
+    backend: str | None
+
+
+@dataclass(frozen=True, kw_only=True)
+class AlkstoreTask(Task, Generic[P, R]):
+    """A Django task with the options of an alkstore job.
+
+    `@task` returns one if its backend is alkstore's, and `task_options()` always does. The methods
+    work like those of `alkstore.tasks.Task`, in Django's current transaction. A `job_id` is an
+    integer or the `id` of a `TaskResult`. With another backend, `after()` and the methods that read
+    or cancel jobs raise `NotImplementedError`.
+    """
+
+    stored_name: str | None = None
+    """The `name` from `task_options()`."""
+    keep_result: bool | None = None
+    """The option from `task_options()`."""
+    tenant: str | int | UUID | None = None
+    """The option from `using()`."""
+    unique_key: str | None = None
+    """The option from `using()`."""
+    serial_key: str | None = None
+    """The option from `using()`."""
+    delay_s: Duration | None = None
+    """The option from `using()`."""
+    debounce_s: Duration | None = None
+    """The option from `using()`."""
+    max_delay_s: Duration | None = None
+    """The option from `using()`."""
+    timeout_s: Duration | None = None
+    """The option from `using()` or `task_options()`."""
+    max_attempts: int | None = None
+    """The option from `using()` or `task_options()`."""
+    expires_s: Duration | None = None
+    """The option from `using()` or `task_options()`."""
+    visibility_timeout_s: Duration | None = None
+    """The option from `task_options()`."""
+    backoff_base_s: Duration | None = None
+    """The option from `task_options()`."""
+    dead_letter_retention_s: Duration | None = None
+    """The option from `task_options()`."""
+    retry_on: tuple[type[BaseException], ...] | None = None
+    """The option from `task_options()`."""
+    # The arguments of using(), which override the options of enqueue_batch().
+    _changes: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+
+    def __post_init__(self) -> None:
+        Task.__post_init__(self)
+        job_options(options_of(self, ("expires_s", *QUEUE_ARGUMENTS)))
+        whole_seconds_or_none("delay_s", self.delay_s)
+        if self.tenant is not None:  # validate it, and convert it to a string
+            object.__setattr__(self, "tenant", split_tenant(self._queue_name())[1])
+        if self.timeout_s is not None:
+            seconds("timeout_s", self.timeout_s)
+
+    def using(
+        self,
+        *,
+        tenant: str | int | UUID | None = None,
+        unique_key: str | None = None,
+        serial_key: str | None = None,
+        max_attempts: int | None = None,
+        expires_s: Duration | None = None,
+        debounce_s: Duration | None = None,
+        max_delay_s: Duration | None = None,
+        delay_s: Duration | None = None,
+        timeout_s: Duration | None = None,
+        **changes: Unpack[DjangoOptions],
+    ) -> Self:
+        """Return a copy of the task with different options.
+
+        Args:
+            tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
+                converted to a string.
+            unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
+            serial_key: Run the tasks that have this key one at a time, in order.
+            max_attempts: How many attempts the job gets.
+            expires_s: The time from now after which the job is no longer started.
+            debounce_s: Run the task this long after the last call with the same `unique_key`, with
+                that call's arguments.
+            max_delay_s: With `debounce_s`, the longest time from the first call until it is due.
+            delay_s: Run the task this long after it is enqueued. It overrides `run_after`.
+            timeout_s: How long an attempt of this job may run, instead of the task's time limit.
+            **changes: The arguments of Django's `Task.using`.
+        """
+        options: dict[str, Any] = {
+            "tenant": tenant,
+            "unique_key": unique_key,
+            "serial_key": serial_key,
+            "max_attempts": max_attempts,
+            "expires_s": expires_s,
+            "debounce_s": debounce_s,
+            "max_delay_s": max_delay_s,
+            "delay_s": delay_s,
+            "timeout_s": timeout_s,
+        }
+        task: Self = Task.using(self, **changes)
+        return replace(
+            task, **given(options), _changes={**self._changes, **given({**options, **changes})}
+        )
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+        return Task.enqueue(self._for_backend(), *args, **kwargs)
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+        return await Task.aenqueue(self._for_backend(), *args, **kwargs)
+
+    def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
+        """Return a call for `enqueue_batch()`, `after()` or `continue_with()`, with its options."""
+        return DjangoProducer(self)._prepare(args, kwargs)
+
+    def after(self, children: Iterable[PreparedCall]) -> Batch[P]:
+        """Return a batch whose parent runs this task once all of the children have ended."""
+        return Batch(DjangoProducer(self), children)
+
+    def get_result(self, result_id: str) -> TaskResult:
+        backend = self.get_backend()
+        if isinstance(backend, StoringBackend):
+            return results.get_result(backend, result_id, self)
+        return Task.get_result(self, result_id)
+
+    async def aget_result(self, result_id: str) -> TaskResult:
+        return await sync_to_async(self.get_result)(result_id)
+
+    def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
+        """Add one job for each call, atomically. Other backends get the calls one by one."""
+        return DjangoProducer(self).enqueue_batch(calls)
+
+    async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
+        """The async version of `enqueue_batch()`."""
+        return await sync_to_async(self.enqueue_batch)(calls)
+
+    def cancel(self, job_id: int | str) -> bool:
+        """Delete a pending or running job. Returns False if there is none with this ID."""
+        return self._queue("cancel()").cancel(_number(job_id))
+
+    async def acancel(self, job_id: int | str) -> bool:
+        """The async version of `cancel()`."""
+        return await sync_to_async(self.cancel)(job_id)
+
+    def cancel_batch(self, job_id: int | str) -> int:
+        """Cancel a parent and its live children, and return the number of cancelled jobs."""
+        return self._queue("cancel_batch()").cancel_batch(_number(job_id))
+
+    async def acancel_batch(self, job_id: int | str) -> int:
+        """The async version of `cancel_batch()`."""
+        return await sync_to_async(self.cancel_batch)(job_id)
+
+    def get_job(self, job_id: int | str) -> JobRecord | None:
+        """Return the job with this ID in the task's queue or tenant, or None if it is gone."""
+        return self._queue("get_job()").get_job(_number(job_id))
+
+    async def aget_job(self, job_id: int | str) -> JobRecord | None:
+        """The async version of `get_job()`."""
+        return await sync_to_async(self.get_job)(job_id)
+
+    def get_history(self, job_id: int | str) -> list[Attempt]:
+        """Return the recorded attempts of a job, oldest first."""
+        return self._queue("get_history()").get_history(_number(job_id))
+
+    async def aget_history(self, job_id: int | str) -> list[Attempt]:
+        """The async version of `get_history()`."""
+        return await sync_to_async(self.get_history)(job_id)
+
+    def get_progress(self, job_id: int | str) -> Progress:
+        """Count the children of the parent with this ID."""
+        return self._queue("get_progress()").get_progress(_number(job_id))
+
+    async def aget_progress(self, job_id: int | str) -> Progress:
+        """The async version of `get_progress()`."""
+        return await sync_to_async(self.get_progress)(job_id)
+
+    def get_status(self, job_id: int | str) -> Status[Any]:
+        """Return the state, progress, error and JSON result of a job."""
+        return self._queue("get_status()").get_status(_number(job_id))
+
+    async def aget_status(self, job_id: int | str) -> Status[Any]:
+        """The async version of `get_status()`."""
+        return await sync_to_async(self.get_status)(job_id)
+
+    def get_counts(self) -> Counts:
+        """Count the jobs of all tasks in this task's queue or tenant."""
+        return self._queue("get_counts()").get_counts()
+
+    async def aget_counts(self) -> Counts:
+        """The async version of `get_counts()`."""
+        return await sync_to_async(self.get_counts)()
+
+    def wait(self, job_id: int | str, *, timeout_s: Duration | None) -> Status[Any]:
+        """Return a job's status once it has ended, or raise `TimeoutError` after `timeout_s`."""
+        require_alkstore(self, "wait()")
+        return waiting.wait(self._queue_name(), _number(job_id), timeout_s)
+
+    async def await_job(self, job_id: int | str, *, timeout_s: Duration | None) -> Status[Any]:
+        """The async version of `wait()`."""
+        require_alkstore(self, "await_job()")
+        return await waiting.await_job(self._queue_name(), _number(job_id), timeout_s)
+
+    def schedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs
+    ) -> datetime:
+        """Run the task periodically with these arguments, and return the time of the next run."""
+        check_no_delay({"run_after": self.run_after})
+        return DjangoProducer(self)._schedule(store, key, when, args, kwargs)
+
+    async def aschedule(
+        self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs
+    ) -> datetime:
+        """The async version of `schedule()`."""
+        return await sync_to_async(partial(self.schedule, key, when, *args, **kwargs))()
+
+    def unschedule(self, key: str | int | UUID) -> bool:
+        """Remove the schedule with this key. Returns False if there is none."""
+        return DjangoProducer(self)._schedules(store).remove(key)
+
+    async def aunschedule(self, key: str | int | UUID) -> bool:
+        """The async version of `unschedule()`."""
+        return await sync_to_async(self.unschedule)(key)
+
+    def get_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        """Return the schedule with this key, or None. A task with a tenant finds only its own."""
+        return DjangoProducer(self)._schedules(store).get(key)
+
+    async def aget_schedule(self, key: str | int | UUID) -> TaskSchedule | None:
+        """The async version of `get_schedule()`."""
+        return await sync_to_async(self.get_schedule)(key)
+
+    def get_schedules(self) -> list[TaskSchedule]:
+        """Return all schedules that `get_schedule()` can find, in the order of their keys."""
+        return DjangoProducer(self)._schedules(store).all()
+
+    async def aget_schedules(self) -> list[TaskSchedule]:
+        """The async version of `get_schedules()`."""
+        return await sync_to_async(self.get_schedules)()
+
+    def _queue_name(self) -> str:
+        return queue_of(self.queue_name, self.tenant)
+
+    def _queue(self, feature: str) -> Queue:
+        require_alkstore(self, feature)
+        return store.queue(self._queue_name())
+
+    def _for_backend(self) -> Self:
+        """Express `delay_s` as `run_after` for another backend, which applies or refuses it."""
+        delay_s = whole_seconds_or_none("delay_s", self.delay_s)
+        if not delay_s or isinstance(self.get_backend(), StoringBackend):
+            return self
+        return self.using(run_after=timezone.now() + timedelta(seconds=delay_s))
+
+
+def _only_for_methods(change: Callable[..., None]) -> Any:
+    def checked(task: object, name: str, *value: object) -> None:
+        if not callable(getattr(type(task), name, None)):
+            raise FrozenInstanceError(f"cannot change {name!r} of a task: make a copy with using()")
+        change(task, name, *value)
+
+    return checked
+
+
+# Allows mock.patch("shop.tasks.welcome.enqueue"). A frozen dataclass cannot define these itself.
+AlkstoreTask.__setattr__ = _only_for_methods(object.__setattr__)
+AlkstoreTask.__delattr__ = _only_for_methods(object.__delattr__)
+
+
+class Batch(BaseBatch[P]):
+    """A Django task and the calls that it is to wait for, as returned by its `after()`."""
+
+    def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+        """Atomically add the children and a parent with these arguments, and return its result."""
+        return DjangoTree([self.prepare(*args, **kwargs)]).send()[0]
+
+    async def aenqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
+        """The async version of `enqueue()`."""
+        return await sync_to_async(partial(self.enqueue, *args, **kwargs))()
+
+
+def given(options: Mapping[str, Any]) -> dict[str, Any]:
+    return {name: value for name, value in options.items() if value is not None}
+
+
+def _number(job_id: int | str) -> int:
+    if not isinstance(job_id, str):
+        return job_id
+    if job_id.isascii() and job_id.isdigit() and len(job_id) < 20:
+        return int(job_id)
+    hint = "" if job_id else ": the result of a suppressed duplicate has no job"
+    raise InvalidOption(
+        "invalid_option: job_id must be an integer or the id of a result, not "
+        f"{short_repr(job_id)}{hint}"
+    )
