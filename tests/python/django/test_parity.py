@@ -1,0 +1,18 @@
+"""Compares Django's tasks with those of an App. parity_cases.py lists the differences."""
+
+import sys
+
+import pytest
+
+from tests.python.django.test_django import Manage, output
+from tests.python.django.test_django import database as database
+from tests.python.django.test_django import manage as manage
+
+
+@pytest.fixture
+def python() -> str:
+    return sys.executable  # it has pydantic, which App needs
+
+
+def test_both_task_apis_agree(manage: Manage) -> None:
+    assert "\nOK" in output(manage("test", "--noinput", "parity_cases"))
