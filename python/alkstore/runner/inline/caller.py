@@ -43,8 +43,9 @@ class Caller:
                 self._mailbox = outer._mailbox
             if asyncio._get_running_loop() is None:
                 self.loop = outer.loop
-            else:
-                self.level += 1  # this sync call blocks the loop of the outer task
+        for (_, level), background in list(_loops.items()):
+            if loop is None and background is asyncio._get_running_loop():
+                self.level = level + 1  # this sync call blocks that loop
 
     def wait_for(self, coroutine: Coroutine[Any, Any, object]) -> None:
         """Run a coroutine with the current context."""

@@ -1,0 +1,21 @@
+"""Inline mode in Django, whose cases are in inline_cases.py, and App tasks that use the ORM."""
+
+import sys
+from pathlib import Path
+
+import pytest
+
+from tests.python.django.test_django import database, manage, output, python
+
+__all__ = ["database", "manage", "python"]  # fixtures
+
+
+def test_tasks_run_without_a_worker(manage):
+    assert "\nOK" in output(manage("test", "--noinput", "inline_cases"))
+
+
+@pytest.mark.slow
+def test_app_tasks_survive_a_lost_django_connection(pg_url, monkeypatch):
+    monkeypatch.setenv("ALKSTORE_URL", pg_url)
+    printed = output([sys.executable, str(Path(__file__).with_name("orm_app.py"))])
+    assert printed.count("survived\n") == 12, printed
