@@ -26,7 +26,8 @@ from .connections import overwrite
 from .database import DjangoStore, alias
 from .declarations import declared_limits, declared_middleware
 from .execution import new_result
-from .framework import BaseTaskBackend, TaskResult, normalize_json, task_enqueued
+from .framework import BaseTaskBackend, TaskResult, normalize_json
+from .signals import send_enqueued
 
 T = TypeVar("T")
 
@@ -174,7 +175,7 @@ def _announce(jobs: Iterable[tuple[Any, dict[str, Any], int | None]]) -> list[Ta
         results.append(result)
         if job_id is not None:
             added[backend][producer.queue, job_id] = result
-            task_enqueued.send(type(backend), task_result=result)
+            send_enqueued(type(backend), result)
     for backend, own in added.items():
         backend._enqueued(list(own), list(own.values()))
     return results

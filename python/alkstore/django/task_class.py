@@ -39,7 +39,7 @@ class DjangoOptions(TypedDict, total=False):
     backend: str | None
 
 
-@dataclass(frozen=True, kw_only=True)
+@dataclass(frozen=True, kw_only=True, eq=False)  # only Django's own fields are compared
 class AlkstoreTask(Task, Generic[P, R]):
     """A Django task with the options of an alkstore job.
 
@@ -80,7 +80,7 @@ class AlkstoreTask(Task, Generic[P, R]):
     retry_on: tuple[type[BaseException], ...] | None = None
     """The option from `task_options()`."""
     # The arguments of using(), which override the options of enqueue_batch().
-    _changes: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    _changes: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
     def __post_init__(self) -> None:
         Task.__post_init__(self)

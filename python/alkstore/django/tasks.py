@@ -35,7 +35,7 @@ from ..runner.settings import QueueSettings
 from . import results
 from .declarations import declared_history, declared_limits, register_name
 from .execution import execute, execute_hook, find_task
-from .framework import Task, TaskResult, task_backends
+from .framework import Task, TaskResult, is_task, task_backends
 from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
 from .task_class import AlkstoreTask, Batch, given
 
@@ -127,7 +127,7 @@ def task_options(
     }
 
     def decorate(task: Any) -> AlkstoreTask[..., Any]:
-        if not isinstance(task, Task):
+        if not is_task(task):
             raise TypeError(f"{task!r} is not a Django task: put @task_options(...) above @task")
         if not isinstance(task, AlkstoreTask):  # its backend is another one, as in many tests
             task = AlkstoreTask(**{each.name: getattr(task, each.name) for each in fields(Task)})
