@@ -4,45 +4,61 @@ from __future__ import annotations
 
 import inspect
 import logging
+from asyncio import CancelledError
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import fields
-from traceback import format_exception, format_exception_only
+from datetime import datetime
+from traceback import format_exception
 from typing import Any
 
 from django.conf import settings
 from django.utils import timezone, translation
-from django.utils.module_loading import import_string
 
 from ..calls.arguments import split_tenant
-from ..job import JobHandle, Snooze, check_result
-from ..runner.attempts import _current_job, attempt, log, task_name, unknown_task, wait_for_deploy
+from ..job import JobHandle, JobRecord, Retry, Snooze, check_result
+from ..runner.attempts import (
+    attempt,
+    attempt_context,
+    raise_if_stopped,
+    task_name,
+    unknown_task,
+    wait_for_deploy,
+)
 from ..runner.dead_jobs import HOOK_NAME, read_dead_job, verify_notice
 from ..runner.declarations import call_signature
 from . import store
 from .connections import overwrite
+from .declarations import declared_middleware, declared_task
 from .framework import (
-    Task,
     TaskContext,
     TaskError,
     TaskResult,
     TaskResultStatus,
+    is_task,
     normalize_json,
     task_backends,
-    task_finished,
-    task_started,
 )
+from .lifespans import using_lifespan_loop
+from .middleware import run_inside
+from .return_values import ReturnValue
+from .signals import send_finished, send_started
 
 
 def find_task(job: JobHandle[Any]) -> Any:
     """Return the task as enqueued. Raises Fail if malformed, and Snooze or Retry if unknown."""
     name = task_name(job)
     try:
-        declared = import_string(name)
+        declared = declared_task(name)
     except Exception as error:
         raise unknown_task(job, name, f"the worker cannot import it ({error})") from error
-    if not issubclass(type(declared), Task):  # isinstance() would evaluate a lazy object
+    if not is_task(declared):
         raise unknown_task(job, name, "it is not declared with @task")
+    return enqueued_task(declared, job)
+
+
+def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
+    """Return a copy of a task with the options of its job."""
     queue, tenant = split_tenant(job.queue)
     enqueued = {
         "queue_name": queue,
@@ -66,50 +82,71 @@ def find_task(job: JobHandle[Any]) -> Any:
 
 def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     """Make one attempt. `call` takes the task's arguments and runs its function to the end."""
+    result = running_result(task, job, timezone.now())
+    if job._is_in_test:
+        vars(job)["_task_result"] = result
+    name = getattr(task, "stored_name", None) or job.payload["task"]
+    kept, value = ReturnValue(task, job), None
+
+    def run() -> None:
+        nonlocal value
+        args = [TaskContext(task_result=result)] if task.takes_context else []
+        args += result.args
+        try:
+            returned = call(*args, **result.kwargs)
+        except TypeError as error:
+            is_refused = _refused_arguments(task.func, args, result.kwargs, error)
+            if is_refused and (snooze := wait_for_deploy(job, str(error))):
+                raise snooze from None
+            raise
+        finally:
+            raise_if_stopped(job)
+        check_result(returned)
+        kept.returned(value := returned)
+
+    retry_on = getattr(task, "retry_on", None)
+    with attempt(name, job, retry_on), default_locale(), using_lifespan_loop():
+        try:
+            try:
+                send_started(type(task.get_backend()), result)
+                run_inside(declared_middleware(), attempt_context(name, job), run)
+            finally:
+                raise_if_stopped(job)  # middleware cannot change this outcome
+            kept.store(job)
+        except Snooze:
+            raise  # the task has neither failed nor finished
+        except BaseException as error:
+            finish_attempt(job, result, error)
+            raise
+        with suppress(Exception):  # receivers also get a value that is not valid JSON
+            value = normalize_json(value)
+        overwrite(result, _return_value=value)
+        finish_attempt(job, result, None)
+
+
+def running_result(
+    task: Any, job: JobHandle[Any] | JobRecord, started_at: datetime | None = None
+) -> TaskResult:
+    """Describe the job's latest attempt, which by default started with its claim."""
     args, kwargs = job.payload.get("args") or [], job.payload.get("kwargs") or {}
-    result, now = new_result(task, task.backend, args, kwargs), timezone.now()
-    created_at = job.created_at
+    result = new_result(task, task.backend, args, kwargs)
+    started_at = started_at or _django_time(job.claimed_at)
+    attempts = job.attempts - job.released if isinstance(job, JobRecord) else job.counted_attempt
     overwrite(  # in place, as Django's own backends do
         result,
         id=str(job.id),
         status=TaskResultStatus.RUNNING,
-        enqueued_at=created_at if settings.USE_TZ else created_at.astimezone().replace(tzinfo=None),
-        started_at=now,
-        last_attempted_at=now,
+        enqueued_at=_django_time(job.created_at),
+        started_at=started_at,
+        last_attempted_at=started_at,
         # Django derives the attempt number from the length of this list.
-        worker_ids=[job.worker_id] * job.counted_attempt,
+        worker_ids=[job.worker_id or ""] * attempts,
     )
-    context = [TaskContext(task_result=result)] if task.takes_context else []
-    sender = type(task.get_backend())
-    if (retry_on := getattr(task, "retry_on", None)) is not None:
-        job._retry_only(retry_on)
-    with attempt(job.payload["task"], job), _default_locale():
-        try:
-            task_started.send(sender, task_result=result)
-            try:
-                value = call(*context, *result.args, **result.kwargs)
-            except TypeError as error:
-                is_refused = _refused_arguments(task.func, [*context, *args], kwargs, error)
-                if is_refused and (snooze := wait_for_deploy(job, str(error))):
-                    raise snooze from None
-                raise
-            finally:
-                if job._timeout:  # whether the task was cancelled, returned or raised
-                    raise job._timeout
-            check_result(value)
-        except Snooze:
-            raise  # the task has neither failed nor finished
-        except BaseException as error:
-            path = f"{type(error).__module__}.{type(error).__qualname__}"
-            traceback = "".join(format_exception(error))
-            result.errors.append(TaskError(exception_class_path=path, traceback=traceback))
-            # Receivers read the exception from sys.exc_info(), so this belongs in the handler.
-            _finish(sender, result, TaskResultStatus.FAILED)
-            raise
-        with suppress(Exception):  # the value is not stored, so it need not be valid JSON
-            value = normalize_json(value)
-        overwrite(result, _return_value=value)
-        _finish(sender, result, TaskResultStatus.SUCCESSFUL)
+    return result
+
+
+def _django_time(time: datetime | None) -> datetime | None:
+    return time if time is None or settings.USE_TZ else time.astimezone().replace(tzinfo=None)
 
 
 def _refused_arguments(
@@ -128,14 +165,19 @@ def _refused_arguments(
 
 def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
     """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
-    with attempt(HOOK_NAME, notice), _default_locale():
+    from .unfinished import report_death  # which imports this module
+
+    with attempt(HOOK_NAME, notice), default_locale(), using_lifespan_loop():
         verify_notice(store, notice)
-        check_result(call(read_dead_job(store, notice, _signature)))
+        dead = read_dead_job(store, notice, _signature)
+        if notice.counted_attempt == 1:  # a retry of the hook does not repeat the signal
+            report_death(dead)
+        check_result(call(dead))
 
 
 def _signature(name: str) -> inspect.Signature | None:
     try:
-        task = import_string(name)
+        task = declared_task(name)
         signature = call_signature(task.func)
         parameters = list(signature.parameters.values())
         return signature.replace(parameters=parameters[1:]) if task.takes_context else signature
@@ -162,36 +204,45 @@ def new_result(
     )
 
 
-def _finish(sender: type, result: TaskResult, status: TaskResultStatus) -> None:
-    """Send task_finished. A receiver that raises does not change the outcome of the attempt."""
-    overwrite(result, status=status, finished_at=timezone.now())
+def finish_attempt(job: JobHandle[Any], result: TaskResult, error: BaseException | None) -> None:
+    """Send task_finished once, although an overdue thread and the worker both report its end."""
+    if vars(job).setdefault("_finished_by", this_call := object()) is not this_call:
+        return
+    if error is None:
+        overwrite(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
+        send_finished(type(result.task.get_backend()), result)
+    else:
+        finish_failed(result, error, logging.INFO if _is_deliberate(job, error) else logging.ERROR)
+
+
+def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
+    """True for a retry that the task has requested, a cancellation and a shutdown."""
+    from ..worker.interrupted import JobInterrupted  # producers do not load the worker
+
+    if isinstance(error, Retry):
+        return job.counted_attempt < job.max_attempts
+    is_cancelled = isinstance(error, CancelledError) and "_is_stopped" in vars(job)
+    return is_cancelled or isinstance(error, JobInterrupted)
+
+
+def finish_failed(
+    result: TaskResult, error: BaseException, level: int, at: datetime | None = None
+) -> None:
+    """Send task_finished for a failure, which Django logs at this level."""
+    path, traceback = f"{type(error).__module__}.{type(error).__qualname__}", error.__traceback__
+    text = "".join(format_exception(error))
+    result.errors.append(TaskError(exception_class_path=path, traceback=text))
+    finished_at = _django_time(at) or timezone.now()
+    overwrite(result, status=TaskResultStatus.FAILED, finished_at=finished_at)
     try:
-        responses = [each for _, each in task_finished.send_robust(sender, task_result=result)]
-    except Exception as error:  # Django fails to log a receiver without a name, such as a partial
-        responses = [error]
-    for response in responses:
-        if isinstance(response, Exception):
-            message = "job %s: a receiver of task_finished raised an exception"
-            log.error(message, result.id, exc_info=response)
-
-
-def _omit_traceback(record: logging.LogRecord) -> bool:
-    """Shorten Django's message about a failed attempt, because the worker logs the traceback.
-
-    Formatters prefer `exc_text`. Error reporters and `mail_admins` still get `exc_info`.
-    """
-    job, error = _current_job.get(None), record.exc_info and record.exc_info[1]
-    if job and error and str(job.id) in (record.args or ()):
-        record.exc_text = "".join(format_exception_only(error)).strip()
-    return True
-
-
-logging.getLogger("django.tasks").addFilter(_omit_traceback)
-logging.getLogger("django_tasks").addFilter(_omit_traceback)
+        raise error
+    except BaseException:  # receivers read the exception from sys.exc_info()
+        error.with_traceback(traceback or error.__traceback__)
+        send_finished(type(result.task.get_backend()), result, level)
 
 
 @contextmanager
-def _default_locale() -> Iterator[None]:
+def default_locale() -> Iterator[None]:
     """Start with the default language and time zone, and restore the caller's afterward."""
     with translation.override(None), timezone.override(None):
         translation.deactivate()  # override(None) turns translation off instead

@@ -11,6 +11,7 @@ from collections.abc import Callable, Sequence
 from concurrent.futures import Future, ThreadPoolExecutor
 from contextlib import ExitStack, suppress
 from contextvars import copy_context
+from dataclasses import replace
 from functools import partial
 from typing import Any
 
@@ -22,19 +23,31 @@ from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
 from ..job import JobHandle, is_async
+from ..runner.attempts import call_timeout_s
 from ..runner.dead_jobs import hook_function, is_notice
 from ..runner.description import Application
 from ..runner.grants import naming_grants
+from ..runner.middleware import is_async_middleware
 from ..runner.options import Options
 from ..runner.periodic import is_timer_job, run_timer_job
+from ..runner.settings import SignalNotices
+from ..runner.threads import call_sync
 from ..store import Store, open
 from ..target import display_name
 from ..worker import Route
 from . import store
 from .database import alias, fresh_connections, target
-from .declarations import declared_limits, import_tasks_modules
+from .declarations import (
+    declared_lifespans,
+    declared_limits,
+    declared_middleware,
+    import_tasks_modules,
+)
 from .execution import execute, execute_hook, find_task
+from .lifespans import project_lifespan
+from .signals import has_finished_receivers
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
+from .unfinished import SIGNAL_QUEUE, report_killed, report_notice, report_overdue, wait_for_reports
 
 log = logging.getLogger("alkstore")
 
@@ -56,11 +69,15 @@ class Loader:
 
     def __call__(self) -> Application:
         import_tasks_modules()
+        declared_middleware()  # an invalid setting must fail the start, and not each job
         _check_pools(1 if self._options.processes else self._options.concurrency or 1)
         limits, database = declared_limits(), target()
         with naming_grants(target, "alkstore", periodic_tasks(), limits, queue_settings()):
             opened = self._cleanup.enter_context(open(database))
         application = _describe(opened, self._options.queues)
+        self._cleanup.callback(wait_for_reports)
+        if self._options.processes:
+            application = application._replace(route=partial(route, report=report_killed))
         return application._replace(database=display_name(database), limits=limits)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -79,7 +96,13 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
             names += selected  # a backend without QUEUES accepts any queue
     names += [task.queue for task in periodic] + declared.notice_queues()
     names = list(dict.fromkeys(names))
-    return Application(_SCHEDULE_OWNER, store, names, route, periodic, settings=declared)
+    if declared.hook is None:
+        is_wanted = any(has_finished_receivers(type(backend)) for backend in backends())
+        declared = replace(declared, signal_notices=SignalNotices(SIGNAL_QUEUE, is_wanted))
+    lifespan = project_lifespan()
+    return Application(
+        _SCHEDULE_OWNER, store, names, route, periodic, lifespan=lifespan, settings=declared
+    )
 
 
 def _check_pools(concurrency: int) -> None:
@@ -126,17 +149,32 @@ def _load_in_child(
     return _describe(store, selected)  # a child needs only the handlers, so it opens no store
 
 
-def route(job: JobHandle[Any]) -> Route:
+def route(job: JobHandle[Any], report: Callable[..., None] = report_overdue) -> Route:
     if is_timer_job(job):
         return Route(run_timer_job)
     if is_notice(job):
+        if job.queue == SIGNAL_QUEUE and declared_settings.hook is None:
+            return Route(report_notice)
         hook = hook_function(declared_settings.hook, job)
         return Route(partial(_run_async if is_async(hook) else _run, execute_hook, hook))
     task = find_task(job)
-    timeout_s = getattr(task, "timeout_s", None)
+    found = Route(_handler_of(task), call_timeout_s(job) or getattr(task, "timeout_s", None))
+    found._on_killed = partial(report, task)
+    return found
+
+
+def _handler_of(task: Any) -> Callable[[JobHandle[Any]], Any]:
     if inspect.iscoroutinefunction(task.func):
-        return Route(partial(_run_async, partial(execute, task), task.func), timeout_s)
-    return Route(partial(_run, partial(execute, task), task.call), timeout_s)
+        return partial(_run_async, partial(execute, task), task.func)
+    run = partial(_run, partial(execute, task), task.call)
+    if any(map(is_async_middleware, declared_middleware())) and declared_lifespans():
+        return partial(_run_beside_loop, run)
+    return run
+
+
+async def _run_beside_loop(run: Callable[[JobHandle[Any]], None], job: JobHandle[Any]) -> None:
+    """In a child process, the loop of the lifespans runs only during async handlers."""
+    await call_sync(partial(run, job), job)
 
 
 def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
@@ -147,8 +185,8 @@ def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> No
 async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
     """Run an async task as `Task.call` does, and pass the worker's cancellation on to it.
 
-    The task gets its own event loop, and a thread for its ORM calls. In the worker's loop, all
-    tasks would share one thread and one connection.
+    The task gets a thread for its ORM calls. As a plain async handler, it would share one thread
+    and one connection with all others. It also gets its own event loop, unless a lifespan is async.
     """
     stop: Future[None] = Future()  # cancelling it cancels the task
 
@@ -171,5 +209,6 @@ async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHa
     try:
         await asyncio.shield(finished)
     except asyncio.CancelledError:
+        vars(job)["_is_stopped"] = True
         stop.cancel()
         await finished

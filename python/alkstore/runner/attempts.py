@@ -7,9 +7,10 @@ import time
 from contextvars import ContextVar
 from typing import Any
 
-from ..calls.arguments import short_repr
-from ..errors import InvalidPayload
+from ..calls.arguments import seconds, short_repr, split_tenant
+from ..errors import InvalidOption, InvalidPayload
 from ..job import Fail, JobHandle, Retry, Snooze
+from .middleware import TaskContext
 
 log = logging.getLogger("alkstore.tasks")
 
@@ -72,6 +73,27 @@ def name_in(payload: Any) -> str:
                 f"{json_kind}, not {short_repr(value)}"
             )
     return str(payload["task"])
+
+
+def call_timeout_s(job: JobHandle[Any]) -> float | None:
+    """Return the time limit from `using(timeout_s=...)`, if any. Raises Fail if it is invalid."""
+    if (value := job.payload.get("timeout_s")) is None:
+        return None
+    try:
+        return seconds("timeout_s", value)
+    except InvalidOption as error:
+        raise Fail(str(error).replace("invalid_option", "invalid_payload", 1)) from None
+
+
+def attempt_context(name: str, job: JobHandle[Any]) -> TaskContext:
+    queue, tenant = split_tenant(job.queue)
+    return TaskContext(name, queue, job, dict(job.payload.get("metadata") or {}), tenant=tenant)
+
+
+def raise_if_stopped(job: JobHandle[Any]) -> None:
+    """Show middleware that the worker has stopped the task, whether it returned or raised."""
+    if (stop := job._timeout or job.__dict__.get("_interruption")) is not None:
+        raise stop
 
 
 def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Snooze | Retry:

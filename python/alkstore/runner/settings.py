@@ -93,6 +93,31 @@ def _stored_limit(store: Store, call: str, name: str) -> Limit | None:
     return queue.get_limit() if call == "set_limit" else queue.get_shared_limit()
 
 
+class SignalNotices(NamedTuple):
+    """Notices of dead jobs for Django's task_finished. A worker can start without them."""
+
+    queue: str  # used for nothing else, so a stored setting that names it may be removed
+    is_wanted: bool
+
+    def changes(self, store: Store, queues: Iterable[str]) -> list[Change]:
+        """Return what to store for these queues. A queue keeps any other notice queue."""
+        value = self.queue if self.is_wanted else None
+        names = _not_inheriting([name for name in queues if name != self.queue])
+        changes = []
+        for change in differing(store, {("set_dead_notice", name): value for name in names}):
+            if change.stored in (None, self.queue):
+                changes.append(change)
+            elif self.is_wanted:
+                self.warn(f"queue {change.queue!r} already sends its notices to {change.stored!r}")
+        return changes
+
+    def warn(self, reason: str) -> None:
+        if self.is_wanted:
+            log.warning("task_finished is not sent for expired jobs or killed workers: %s", reason)
+        else:
+            log.warning("queue %r gets notices that no receiver needs: %s", self.queue, reason)
+
+
 @dataclass
 class QueueSettings:
     """A queue keeps each stored setting that is not declared here."""
@@ -101,6 +126,8 @@ class QueueSettings:
     history: dict[str | None, int | None] = field(default_factory=dict)
     hook: DeadHook | None = None
     results: dict[str, str] = field(default_factory=dict)  # the queues of tasks with keep_result
+    history_example: str = "app.history({queue!r}, keep_s=86400)"  # for an error message
+    signal_notices: SignalNotices | None = None  # only without a hook
 
     def check_results(self, store: Store, declared: Declared) -> None:
         """Raise InvalidOption if a task keeps results in a queue that will have no history."""
@@ -113,7 +140,8 @@ class QueueSettings:
             if not (values.get(("set_history", queue)) or values.get(("set_history", base))):
                 raise InvalidOption(
                     f"invalid_option: task {task!r} has keep_result=True, but queue {queue!r} has "
-                    f"no history to keep results in: declare app.history({base!r}, keep_s=86400)"
+                    "no history to keep results in: declare "
+                    + self.history_example.format(queue=base)
                 )
 
     def notice_queues(self) -> list[str]:
@@ -124,6 +152,8 @@ class QueueSettings:
         self, queues: Iterable[str], served: Collection[str], tenants: bool = True
     ) -> list[str]:
         """Add to `served` the default notice queues that a worker would not find as tenants."""
+        if self.signal_notices and self.signal_notices.is_wanted:
+            return list(dict.fromkeys([*served, self.signal_notices.queue]))
         if self.hook is None or self.hook.function is None or self.hook.notice_queue:
             return [*served]
         own = [queue for queue in _not_inheriting([*queues, *served]) if queue in served]
@@ -133,7 +163,8 @@ class QueueSettings:
     def history_of(self, queues: Iterable[str]) -> dict[str, int | None]:
         """Return the declared `keep_s` by queue, given the application's queues."""
         named = {queue: keep_s for queue, keep_s in self.history.items() if queue is not None}
-        queues = _not_inheriting([*queues])
+        internal = self.signal_notices and self.signal_notices.queue
+        queues = _not_inheriting([queue for queue in queues if queue != internal])
         return (dict.fromkeys(queues, self.history[None]) if None in self.history else {}) | named
 
     def swept(self, queues: Iterable[str], served: Iterable[str]) -> list[str]:

@@ -10,7 +10,7 @@ from functools import partial
 
 from ..calls.arguments import split_tenant
 from ..engines.retries import retry
-from ..errors import AlkstoreError
+from ..errors import AlkstoreError, Busy, Unavailable
 from ..stop import StopToken
 from .declarations import NO_LIMIT, limit_call, limited_queues
 from .description import Application
@@ -95,6 +95,24 @@ class Startup:
         for change in self._changes:
             if change not in notices:
                 step(partial(self._store, change), f"cannot set {change.subject}")
+        step(self._store_signal_notices, "cannot store the queue settings")
+
+    def _store_signal_notices(self) -> None:
+        store, notices = self.application.store, self.application.settings.signal_notices
+        if notices is None or not self.role.may("queue_settings"):
+            return
+        for change in notices.changes(store, [*self.application.queues, *self._served]):
+            if not self.role.may(change.call):
+                notices.warn(f"run SELECT alkstore.{change} as a role with alkstore.grant_operator")
+                continue
+            try:
+                change.apply(store)
+            except (Busy, Unavailable):
+                raise
+            except AlkstoreError as error:  # the queues may be on different shards
+                notices.warn(str(error))
+            else:
+                log.info("%s", change.describe())
 
     def _warn_of_unknown_queues(self) -> None:
         application = self.application

@@ -9,10 +9,17 @@ from contextlib import nullcontext
 from functools import partial
 from typing import Any, TypeAlias
 
-from ..calls.arguments import split_tenant
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
-from ..runner.attempts import attempt, task_name, unknown_task, wait_for_deploy
+from ..runner.attempts import (
+    attempt,
+    attempt_context,
+    call_timeout_s,
+    raise_if_stopped,
+    task_name,
+    unknown_task,
+    wait_for_deploy,
+)
 from ..runner.dead_jobs import (
     HOOK_NAME,
     FindSignature,
@@ -21,12 +28,13 @@ from ..runner.dead_jobs import (
     read_dead_job,
     verify_notice,
 )
-from ..runner.middleware import TaskContext, applied, applied_async, is_async_middleware
+from ..runner.middleware import applied, applied_async, is_async_middleware
 from ..runner.periodic import is_timer_job, run_timer_job
 from ..runner.results import AttemptResult, restoring_children
 from ..runner.settings import QueueSettings
+from ..runner.threads import call_sync
 from ..worker import Route
-from ..worker.executors.coroutines import in_thread
+from ..worker.executors.coroutines import in_task_thread
 from .arguments import WrongType
 from .orm import check_django_connections
 from .task import Definition
@@ -53,7 +61,7 @@ def route(
         if name not in tasks:
             raise unknown_task(job, name, "the worker's app has no task with this name")
         found = cache[name] = _route_of(tasks[name], tasks)
-    return found
+    return found._with_timeout(timeout_s) if (timeout_s := call_timeout_s(job)) else found
 
 
 def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
@@ -66,7 +74,7 @@ def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
     elif is_async(inspect.unwrap(task.function)):
         call = _call_decorated
     elif any(map(is_async_middleware, task.middleware)):
-        call = _call_sync
+        call = call_sync
     else:
         return Route(partial(_run, task, restoring), task.timeout_s)
     return Route(partial(_run_async, task, restoring, call), task.timeout_s)
@@ -100,11 +108,14 @@ def _run(task: Definition, restoring: object, job: JobHandle[Any]) -> None:
     kept = task.result and AttemptResult(job, task.name, task.result)
     with (
         attempt(task.name, job, task.retry_on),
-        applied(task.middleware, _context(task, job)) if task.middleware else _NO_MIDDLEWARE,
+        applied(task.middleware, attempt_context(task.name, job))
+        if task.middleware
+        else _NO_MIDDLEWARE,
     ):
-        check_result(value := _bind(task, job)())
-        if (timeout := job._timeout) is not None:
-            raise timeout  # the job has failed, and the middleware must see that
+        try:
+            check_result(value := _bind(task, job)())
+        finally:
+            raise_if_stopped(job)
         if kept:
             kept.returned(value)
     if kept:
@@ -123,7 +134,7 @@ async def _run_async(
             if kept:
                 kept.returned(value)
         else:
-            async with applied_async(task.middleware, _context(task, job)):
+            async with applied_async(task.middleware, attempt_context(task.name, job)):
                 try:
                     check_result(value := await call(_bind(task, job), job))
                 except asyncio.CancelledError as error:
@@ -131,6 +142,9 @@ async def _run_async(
                         raise
                     # Middleware would not take a cancellation for a failure.
                     raise timeout from error
+                finally:
+                    if "_interruption" in job.__dict__:
+                        raise_if_stopped(job)
                 if kept:
                     kept.returned(value)
     if kept:
@@ -143,23 +157,8 @@ def _await(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
 
 async def _call_decorated(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
     """A sync decorator on a coroutine function may return the coroutine, or block to run it."""
-    result = await in_thread(function)
+    result = await in_task_thread(function)
     return await result if inspect.isawaitable(result) else result
-
-
-async def _call_sync(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
-    """Run a sync task in a thread, inside async middleware."""
-    async_store: Any = job._store
-    job._bind(async_store._sync_store)
-    finished = asyncio.ensure_future(in_thread(function))
-    try:
-        return await asyncio.shield(finished)
-    except asyncio.CancelledError:
-        await finished  # a thread cannot be stopped, and the job must not end before it does
-        raise
-    finally:
-        if finished.done() and not finished.cancelled():
-            job._bind(async_store)
 
 
 def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
@@ -171,9 +170,3 @@ def _bind(task: Definition, job: JobHandle[Any]) -> partial[Any]:
     except InvalidPayload as error:
         raise wait_for_deploy(job, str(error)) or Fail(str(error)) from None
     return partial(task.function, *args, **kwargs)
-
-
-def _context(task: Definition, job: JobHandle[Any]) -> TaskContext:
-    queue, tenant = split_tenant(job.queue)
-    metadata = dict(job.payload.get("metadata") or {})
-    return TaskContext(task.name, queue, job, metadata, tenant=tenant)

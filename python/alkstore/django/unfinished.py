@@ -1,0 +1,81 @@
+"""Sends task_finished for the jobs that could not send it themselves."""
+
+from __future__ import annotations
+
+import logging
+import threading
+import time
+from typing import Any
+
+from django.db import connections
+
+from ..job import Fail, JobHandle
+from ..runner.dead_jobs import DeadJob, read_dead_job, verify_notice
+from . import store
+from .database import fresh_connections
+from .declarations import declared_task
+from .execution import default_locale, enqueued_task, finish_attempt, finish_failed, running_result
+from .framework import is_task
+from .signals import has_finished_receivers
+
+# Receives the notices of dead jobs if the project has receivers of task_finished, but no on_dead
+# hook. Workers that do not send the signal, such as those of 0.14.0, do not serve this queue.
+SIGNAL_QUEUE = "django_signals"
+
+_THREAD_NAME = "alkstore task_finished"
+_EXIT_WAIT_S = 5.0
+
+
+def report_killed(task: Any, job: JobHandle[Any], error: BaseException) -> None:
+    """Report an attempt whose child process has ended."""
+    try:
+        with fresh_connections(), default_locale():
+            finish_attempt(job, running_result(task, job), error)
+    finally:
+        connections.close_all()  # this thread runs no tasks
+
+
+def report_overdue(task: Any, job: JobHandle[Any], error: BaseException) -> None:
+    """Report a task that runs past its time limit, without holding up the worker's dispatcher."""
+    arguments = task, job, error
+    threading.Thread(target=report_killed, args=arguments, name=_THREAD_NAME, daemon=True).start()
+
+
+def wait_for_reports() -> None:
+    """Give the receivers for overdue tasks some time before the worker exits."""
+    deadline = time.monotonic() + _EXIT_WAIT_S
+    for thread in threading.enumerate():
+        if thread.name == _THREAD_NAME and thread.is_alive():
+            thread.join(max(deadline - time.monotonic(), 0))
+
+
+def report_notice(notice: JobHandle[Any]) -> None:
+    """Handle a notice in `SIGNAL_QUEUE`."""
+    with fresh_connections(), default_locale():
+        verify_notice(store, notice)
+        report_death(read_dead_job(store, notice, lambda name: None))
+
+
+def report_death(dead: DeadJob) -> None:
+    """Report a job that has expired, or whose last attempt ended without an outcome."""
+    record = dead.record
+    if record is None or dead.task is None or record.died_at != dead.died_at:
+        return  # it has been deleted or revived
+    # A task can also fail with these texts, and has then sent the signal. The deadlines tell.
+    if dead.last_error == "expired":
+        deadline, level, text = record.expires_at, logging.WARNING, "the job expired"
+    elif dead.last_error == "max attempts exceeded":
+        deadline, level = record.claim_expires_at, logging.ERROR
+        text = "the worker stopped responding during the last attempt"
+    else:
+        return
+    if deadline is None or deadline > dead.died_at:
+        return
+    try:
+        declared = declared_task(dead.task)
+    except Exception:  # a TaskResult needs its task
+        return
+    if is_task(declared):
+        task = enqueued_task(declared, record)
+        if has_finished_receivers(type(task.get_backend())):
+            finish_failed(running_result(task, record), Fail(text), level, dead.died_at)
