@@ -24,9 +24,9 @@ from ..store import Store, StoreCalls
 from . import store
 from .connections import overwrite
 from .database import DjangoStore, alias
-from .declarations import declared_limits, declared_middleware
+from .declarations import declared_limits, declared_middleware, declared_task
 from .execution import new_result
-from .framework import BaseTaskBackend, TaskResult, normalize_json
+from .framework import BaseTaskBackend, TaskResult, is_task, normalize_json
 from .signals import send_enqueued
 
 T = TypeVar("T")
@@ -75,9 +75,7 @@ class DjangoProducer(Producer):
         defaults = self.backend.options if self.is_stored else {}
         queue_options = {**defaults, **options_of(task, QUEUE_ARGUMENTS)}
         tenant, changes = getattr(task, "tenant", None), getattr(task, "_changes", {})
-        declared = getattr(sys.modules.get(task.func.__module__), task.name, None)
-        if getattr(declared, "func", None) is not task.func:
-            declared = None if "timeout_s" in changes else task
+        declared = _as_declared(task)
         timeout_s = getattr(declared, "timeout_s", None)
         has_tenant = tenant is not None or split_tenant(task.queue_name)[1]
         definition = Declared(
@@ -95,9 +93,8 @@ class DjangoProducer(Producer):
         options = options_of(task, JOB_OPTIONS) | {"priority": int(task.priority)}
         if task.run_after:
             options["run_at"] = task.run_after.astimezone()  # naive without USE_TZ
-        super().__init__(
-            definition, task.queue_name, options, tenant, getattr(task, "timeout_s", None)
-        )
+        super().__init__(definition, task.queue_name, options, tenant)
+        self._set_time_limit(getattr(task, "timeout_s", None))
         # The task of a running job has a tenant that did not come from using().
         has_changes = tenant is None or "tenant" in changes
         self._changes = changes if has_changes else {**changes, "tenant": tenant}
@@ -156,6 +153,14 @@ class DjangoTree(Tree):
 
     def _is_in_transaction(self) -> bool:
         return not transaction.get_autocommit(using=alias())
+
+
+def _as_declared(task: Any) -> Any:
+    """Return the task that a worker finds for this copy, or None if it is not in its module."""
+    if stored_name := getattr(task, "stored_name", None):
+        return declared_task(stored_name)
+    found = getattr(sys.modules.get(task.func.__module__), task.name, None)
+    return found if is_task(found) else None  # a test may have put a mock there
 
 
 def _call(sync: Callable[..., T], awaited: Callable[..., Any], *args: Any) -> T:

@@ -296,8 +296,8 @@ def _only_for_methods(change: Callable[..., None]) -> Any:
 
 
 # Allows mock.patch("shop.tasks.welcome.enqueue"). A frozen dataclass cannot define these itself.
-AlkstoreTask.__setattr__ = _only_for_methods(object.__setattr__)
-AlkstoreTask.__delattr__ = _only_for_methods(object.__delattr__)
+AlkstoreTask.__setattr__ = _only_for_methods(object.__setattr__)  # type: ignore[method-assign]
+AlkstoreTask.__delattr__ = _only_for_methods(object.__delattr__)  # type: ignore[method-assign]
 
 
 class Batch(BaseBatch[P]):

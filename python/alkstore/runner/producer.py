@@ -106,7 +106,6 @@ class Producer:
         queue: str,
         options: Mapping[str, Any],
         tenant: str | int | UUID | None,
-        timeout_s: Duration | None,
     ) -> None:
         self.name = definition.name
         """The name that identifies the task in payloads."""
@@ -120,9 +119,12 @@ class Producer:
         self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
         self._declared: Producer = self  # the task to which a prepared call applies them
         self._extras: dict[str, Any] = {}  # the options that are stored in the payload
+
+    def _set_time_limit(self, timeout_s: Duration | None) -> None:
         if timeout_s is not None:
             timeout_s = seconds("timeout_s", timeout_s)
-            self._extras = {} if timeout_s == definition.timeout_s else {"timeout_s": timeout_s}
+            if timeout_s != self._definition.timeout_s:
+                self._extras["timeout_s"] = timeout_s
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
         """Validate the arguments of a call, and return them as JSON values."""

@@ -96,12 +96,10 @@ class Task(Producer, Generic[P, R, JobId]):
         queue: str,
         options: Mapping[str, Any],
         tenant: str | int | UUID | None = None,
-        timeout_s: Duration | None = None,
     ) -> None:
         update_wrapper(self, definition.function, updated=())
-        Producer.__init__(self, definition, queue, options, tenant, timeout_s)
-        # The arguments of using() that are not among the options.
-        self._others = {"queue": queue, "tenant": tenant, "timeout_s": timeout_s}
+        Producer.__init__(self, definition, queue, options, tenant)
+        self._destination = {"queue": queue, "tenant": tenant}  # using() can change either one
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.Task {self.name!r}>"
@@ -149,11 +147,12 @@ class Task(Producer, Generic[P, R, JobId]):
             raise TypeError(f"using() got an unexpected keyword argument {min(unknown)!r}")
         changes: dict[str, Any] = {"unique_key": unique_key, **options}
         given = {name: value for name, value in changes.items() if value is not None}
-        merged = {**self._others, **self._options, **given}
+        merged = {**self._destination, **self._options, **given}
         queue, tenant = merged.pop("queue"), merged.pop("tenant")
-        timeout_s = merged.pop("timeout_s")
-        task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant, timeout_s)
+        merged.pop("timeout_s", None)
+        task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant)
         task._changes = {**self._changes, **given}
+        task._set_time_limit(task._changes.get("timeout_s"))
         task._declared = self._declared
         return task
 
