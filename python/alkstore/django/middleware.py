@@ -6,8 +6,8 @@ ORM, and async middleware runs in an event loop.
 
 from __future__ import annotations
 
-from collections.abc import Callable, Sequence
-from contextlib import AbstractAsyncContextManager, AbstractContextManager
+from collections.abc import Callable, Iterator, Sequence
+from contextlib import AbstractAsyncContextManager, AbstractContextManager, ExitStack, contextmanager
 from functools import partial
 from typing import Any
 
@@ -37,27 +37,31 @@ def run_inside(
 async def _run_inside_async(
     manager: AbstractAsyncContextManager[object], job: Any, inner: Callable[[], None]
 ) -> None:
-    store = job._store
-    is_sync = isinstance(store, JoiningStore) or store is store._sync_store
-    awaited = _AwaitedStore(store) if is_sync else store
+    store = awaited = job and job._store
+    if job and (isinstance(store, JoiningStore) or store is store._sync_store):
+        awaited = _AwaitedStore(store)
 
     def run() -> BaseException | None:
-        job._bind(store)
         try:
-            inner()
+            with _bound(job, store):
+                inner()
         except BaseException as error:  # a future would replace some exceptions, or refuse them
             return error
-        finally:
-            job._bind(awaited)
         return None
 
-    job._bind(awaited)
-    try:
+    with _bound(job, awaited):
         async with manager:
             if (error := await sync_to_async(run)()) is not None:
                 raise error
-    finally:
-        job._bind(store)
+
+
+@contextmanager
+def _bound(job: Any, store: Any) -> Iterator[None]:
+    with ExitStack() as stack:
+        if job is not None:
+            stack.callback(job._bind, job._store)
+            job._bind(store)
+        yield
 
 
 class _AwaitedStore:

@@ -1,0 +1,141 @@
+"""Middleware, lifespans, time limits and signals in Django's worker."""
+
+from __future__ import annotations
+
+import json
+import os
+import subprocess
+import sys
+from collections import defaultdict
+from contextlib import closing
+from importlib.util import find_spec
+from pathlib import Path
+from typing import Any
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+
+import alkstore
+from tests.harness.pythons import ROOT, environment
+from tests.python.helpers.roles import Roles
+
+django_tasks: Any = find_spec("django_tasks")
+pytestmark = pytest.mark.skipif(not django_tasks, reason="django-tasks is not installed")
+
+PROJECT = Path(__file__).with_name("attempts_project.py")
+HOOKS = {
+    "ALKSTORE_MIDDLEWARE": ["__main__.async_middleware", "__main__.SyncMiddleware"],
+    "ALKSTORE_LIFESPANS": ["__main__.sync_lifespan", "__main__.async_lifespan"],
+}
+executors = pytest.mark.parametrize(
+    "options", [[], ["--processes", "1"]], ids=["threads", "processes"]
+)
+
+
+@pytest.fixture(autouse=True)
+def in_empty_directory(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(ROOT / "python"))
+
+
+def run(
+    *arguments: str, url: str = "", python: str = sys.executable, **settings: Any
+) -> dict[str, Any]:
+    """Return the events of a scenario by kind, and its log."""
+    alkstore.open(url or "app.db").close()
+    options = conninfo_to_dict(url) if url else {"transaction_mode": "IMMEDIATE"}
+    database = {
+        "ENGINE": f"django.db.backends.{'postgresql' if url else 'sqlite3'}",
+        "NAME": options.pop("dbname", "app.db"),
+        "OPTIONS": options,
+    }
+    environ = {**os.environ, "DATABASE": json.dumps(database), "SETTINGS": json.dumps(settings)}
+    Path("events").write_text("")
+    command = [python, str(PROJECT), *arguments]
+    done = subprocess.run(command, env=environ, capture_output=True, text=True, timeout=120)
+    print(done.stderr)
+    assert done.returncode == 0
+    events: dict[str, Any] = defaultdict(list, log=done.stderr)
+    for kind, *details in map(json.loads, Path("events").read_text().splitlines()):
+        events[kind].append(", ".join(details))
+    return events
+
+
+def check_hooks(events: dict[str, Any]) -> None:
+    assert events["inside"] == ["sync lifespan, async lifespan, async middleware, ada"] * 2
+    assert events["left"] == ["async", "sync"]
+    assert events["middleware"] == ["stable, Fail"]
+    assert sorted(events["finished"]) == ["async", "by path", "fails, Fail", "handled", "sync"]
+
+
+@executors
+def test_tasks_run_inside_lifespans_and_middleware(options: list[str]) -> None:
+    check_hooks(run("hooks", *options, **HOOKS))
+
+
+@pytest.mark.slow
+def test_django_6_also_calls_the_receivers_of_django_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
+    found = environment("3.12", "cronsim", "django>=6", "psycopg[binary,pool]")
+    python = str(found or pytest.skip("there is no Python 3.12"))
+    # Other tests need that environment without django-tasks.
+    packages = Path(django_tasks.origin).parents[1]
+    for path in (*packages.glob("django_tasks*"), *packages.glob("django_stubs_ext*")):
+        Path(path.name).symlink_to(path)
+    monkeypatch.setenv("PYTHONPATH", str(Path.cwd()), prepend=os.pathsep)
+    check_hooks(events := run("hooks", python=python, **HOOKS))
+    assert events["mail"] == ["Fail"]
+
+
+@executors
+def test_a_timeout_or_crash_sends_task_finished_once(options: list[str]) -> None:
+    crashes = ["crashes, ChildProcessError"] if options else []
+    events = run("stops", *options)
+    assert sorted(events["finished"]) == [*crashes, "hangs, TimeoutError", "sleeps, TimeoutError"]
+
+
+def check_deaths(events: dict[str, Any]) -> None:
+    expected = ["expires, Fail", "fails, Fail", "killed, Fail", *["retries, Retry"] * 2]
+    assert sorted(events["finished"]) == expected
+    assert sorted(events["mail"]) == ["Fail", "Fail", "Retry"]  # not the expiry or the first Retry
+
+
+def test_an_expiry_or_a_killed_worker_sends_task_finished_before_the_hook() -> None:
+    check_deaths(run("deaths_with_hook"))
+
+
+def test_a_postgres_worker_starts_without_the_grant_for_notices(pg_url: str) -> None:
+    call = "SELECT alkstore.set_dead_notice('default', 'django_signals')"
+    with closing(Roles(pg_url)) as roles:
+        url = roles.create("worker", "producer", "viewer")
+        assert call in run("run_worker", url=url)["log"]
+        roles.owner.execute(call.encode())
+        roles.owner.execute("SELECT alkstore.set_history('default', 60)")
+        check_deaths(run("deaths", url=url, ALKSTORE_HISTORY=60))
+
+
+def test_notices_follow_the_receivers_and_keep_another_notice_queue() -> None:
+    assert run("notices")["notices"] == ["django_signals", "", "own"]
+
+
+def test_invalid_middleware_and_lifespans_fail_the_checks() -> None:
+    assert run("invalid_settings")["checks"] == ["alkstore.E013, alkstore.E014"] * 6
+
+
+def test_an_old_django_tasks_is_refused() -> None:
+    if pytest.importorskip("django").VERSION >= (6,):
+        pytest.skip("Django 6 does not need the package")
+    program = """if True:
+        import django, django_tasks
+        from django.conf import settings
+        from django.core import checks
+        django_tasks.__version__ = "0.9.0"
+        settings.configure(
+            INSTALLED_APPS=["alkstore.django"],
+            TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
+        )
+        django.setup()
+        print(checks.run_checks(tags=["alkstore"]))
+        import alkstore.django.tasks"""
+    done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
+    assert "alkstore.E012" in done.stdout
+    assert "requires django-tasks 0.12 or later, but 0.9.0 is installed" in done.stderr
