@@ -39,6 +39,7 @@ from .framework import (
     normalize_json,
     task_backends,
 )
+from .job_store import join_transactions
 from .lifespans import using_lifespan_loop
 from .middleware import run_inside
 from .return_values import ReturnValue
@@ -86,6 +87,7 @@ def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
     if job._is_in_test:
         vars(job)["_task_result"] = result
     name = getattr(task, "stored_name", None) or job.payload["task"]
+    join_transactions(job)
     kept, value = ReturnValue(task, job), None
 
     def run() -> None:
@@ -130,13 +132,13 @@ def running_result(
     """Describe the job's latest attempt, which by default started with its claim."""
     args, kwargs = job.payload.get("args") or [], job.payload.get("kwargs") or {}
     result = new_result(task, task.backend, args, kwargs)
-    started_at = started_at or _django_time(job.claimed_at)
+    started_at = started_at or django_time(job.claimed_at)
     attempts = job.attempts - job.released if isinstance(job, JobRecord) else job.counted_attempt
     overwrite(  # in place, as Django's own backends do
         result,
         id=str(job.id),
         status=TaskResultStatus.RUNNING,
-        enqueued_at=_django_time(job.created_at),
+        enqueued_at=django_time(job.created_at),
         started_at=started_at,
         last_attempted_at=started_at,
         # Django derives the attempt number from the length of this list.
@@ -145,7 +147,7 @@ def running_result(
     return result
 
 
-def _django_time(time: datetime | None) -> datetime | None:
+def django_time(time: datetime | None) -> datetime | None:
     return time if time is None or settings.USE_TZ else time.astimezone().replace(tzinfo=None)
 
 
@@ -232,7 +234,7 @@ def finish_failed(
     path, traceback = f"{type(error).__module__}.{type(error).__qualname__}", error.__traceback__
     text = "".join(format_exception(error))
     result.errors.append(TaskError(exception_class_path=path, traceback=text))
-    finished_at = _django_time(at) or timezone.now()
+    finished_at = django_time(at) or timezone.now()
     overwrite(result, status=TaskResultStatus.FAILED, finished_at=finished_at)
     try:
         raise error

@@ -3,11 +3,8 @@
 from __future__ import annotations
 
 import re
-from datetime import datetime
 from types import SimpleNamespace
 from typing import Any
-
-from django.conf import settings
 
 from ..calls.arguments import short_repr, split_tenant
 from ..errors import is_missing_privilege
@@ -17,7 +14,7 @@ from . import store
 from .connections import overwrite
 from .declarations import declared_history, declared_task
 from .exceptions import framework_error
-from .execution import enqueued_task, new_result
+from .execution import django_time, enqueued_task, new_result
 from .framework import TaskError, TaskResult, TaskResultStatus, is_task
 from .history import covers, declares_history, stored_history
 from .stored_job import StoredJob, read_job, read_status
@@ -94,7 +91,7 @@ def _as_enqueued(declared: Any, stored: StoredJob, payload: dict[str, Any]) -> A
     )
     task = enqueued_task(declared, job or ended)
     if job and not job.attempts and job.run_at != job.created_at:
-        overwrite(task, run_after=_local(job.run_at))
+        overwrite(task, run_after=django_time(job.run_at))
     return task
 
 
@@ -105,10 +102,10 @@ def _result_of(stored: StoredJob, task: Any, payload: dict[str, Any]) -> TaskRes
         result,
         id=str(stored.status.job_id),
         status=TaskResultStatus[_STATUSES[stored.status.state]],
-        enqueued_at=_local(stored.enqueued_at),
-        started_at=_local(min(starts, default=None)),
-        last_attempted_at=_local(max(starts, default=None)),
-        finished_at=_local(stored.status.ended_at),
+        enqueued_at=django_time(stored.enqueued_at),
+        started_at=django_time(min(starts, default=None)),
+        last_attempted_at=django_time(max(starts, default=None)),
+        finished_at=django_time(stored.status.ended_at),
         worker_ids=stored.worker_ids,
         errors=[
             TaskError(exception_class_path=path, traceback=trace)
@@ -117,10 +114,6 @@ def _result_of(stored: StoredJob, task: Any, payload: dict[str, Any]) -> TaskRes
         _return_value=stored.status.result,
     )
     return result
-
-
-def _local(at: datetime | None) -> datetime | None:
-    return at if at is None or settings.USE_TZ else at.astimezone().replace(tzinfo=None)
 
 
 def _find(backend: Any, result_id: object, tenant: str | None) -> StoredJob | None:
