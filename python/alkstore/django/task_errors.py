@@ -8,8 +8,8 @@ import re
 from .stored_job import StoredJob
 
 _TRACEBACK = re.compile(r"^(  \+ Exception Group )?Traceback \(most recent call last\):$", re.M)
-# Without a stored traceback, a SyntaxError starts with indented source lines.
-_CLASS = re.compile(r"(?: .*\n)*([\w.<>]+)(?:: |$)", re.M)
+# Without a stored traceback, a SyntaxError starts with its location.
+_CLASS = re.compile(r'(?:File ".*\n(?: .*\n)*)?([\w.<>]+)(?:: |$)', re.M)
 _LAPSED = "the claim expired"
 _WITHOUT_EXCEPTION = re.compile(rf"({_LAPSED}|expired|max attempts exceeded)$|the handler's process ")
 
@@ -39,7 +39,7 @@ def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
 def _parse(text: str, default: str) -> tuple[str, str]:
     """`default` is the class of a text that names none."""
     if _WITHOUT_EXCEPTION.match(text):
-        default = "alkstore.AlkstoreError"
+        default = "alkstore.Fail"
     start = _TRACEBACK.search(text)
     summary, trace = (text[: start.start()], text[start.start() :]) if start else (text, "")
     found = _CLASS.match(summary)

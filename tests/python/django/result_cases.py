@@ -21,7 +21,7 @@ from django.utils import timezone
 from shop.models import Order
 
 import alkstore
-from alkstore import AlkstoreError, Fail, InvalidOption, InvalidPayload, Retry, Snooze
+from alkstore import Fail, InvalidOption, InvalidPayload, Retry, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.tasks import current_job, task_options
@@ -212,7 +212,7 @@ class Results(TestCase):
         claim().fail("OSError: down")
         queue.purge_history(0)
         assert outcome(result) == ("FAILED", 1, [OSError])
-        queue.revive(int(result.id))
+        queue.revive([int(result.id)])
         assert (fresh(result).status, result.finished_at) == ("READY", None)
 
     def test_a_cancelled_job_has_failed(self):
@@ -249,7 +249,7 @@ class Results(TestCase):
     def test_erased_and_purged_jobs_do_not_exist(self):
         erased, purged = echo.using(tenant=7).enqueue(1), echo.enqueue(1)
         run_tasks()
-        queue.erase_tenant(7)
+        store.erase_tenant(7)
         self.assertRaises(TaskResultDoesNotExist, erased.refresh)
         queue.purge_history(0)
         self.assertRaises(TaskResultDoesNotExist, purged.refresh)
@@ -329,18 +329,18 @@ class Workers(TransactionTestCase):
     def test_child_processes_and_expired_jobs(self):
         lapsed = echo.enqueue()
         claim().heartbeat(1)
-        later = timezone.now() + timedelta(days=1)
-        expired = echo.using(expires_s=1, run_after=later).enqueue()
+        store.queue("emails").pause()
+        expired = echo.using(expires_s=1, queue_name="emails").enqueue()
         value, crashed = report_progress.enqueue(), crash.enqueue()
         self.work("--processes", "--concurrency=1")
         assert fresh(value).return_value[0] == 2
-        assert outcome(crashed) == ("FAILED", 1, [AlkstoreError])
+        assert outcome(crashed) == ("FAILED", 1, [Fail])
         for result, attempts in (lapsed, 1), (expired, 0):
             while not fresh(result).is_finished:
-                queue.sweep_expired()
+                store.queue(result.task.queue_name).sweep_expired()
                 with suppress(TimeoutError):
-                    echo.wait(result.id, timeout_s=0.1)
-            assert outcome(result) == ("FAILED", attempts, [AlkstoreError]), result
+                    result.task.wait(result.id, timeout_s=0.1)
+            assert outcome(result) == ("FAILED", attempts, [Fail]), result
 
     def test_a_job_does_not_wait_for_its_own_transaction(self):
         is_sqlite = connection.vendor == "sqlite"
