@@ -4,6 +4,9 @@ from __future__ import annotations
 
 import re
 import sys
+from typing import Self
+
+from django.core.exceptions import ImproperlyConfigured
 
 UPGRADE = "pip install --upgrade 'django-tasks>=0.12'"
 
@@ -17,3 +20,17 @@ def outdated_version() -> str | None:
 
 def describe_outdated(version: str) -> str:
     return f"alkstore requires django-tasks 0.12 or later, but {version} is installed"
+
+
+class RefusesOldDecorator:
+    """A base class that explains why `@task` of django-tasks 0.9 or earlier fails on Django 6."""
+
+    def __new__(cls, **fields: object) -> Self:
+        if "enqueue_on_commit" in fields:
+            refuse_outdated()
+        return super().__new__(cls)
+
+
+def refuse_outdated() -> None:
+    if version := outdated_version():
+        raise ImproperlyConfigured(f"{describe_outdated(version)}: run {UPGRADE}") from None

@@ -3,9 +3,7 @@
 import sys
 from importlib import import_module
 
-from django.core.exceptions import ImproperlyConfigured
-
-from .backport import UPGRADE, describe_outdated, outdated_version
+from .backport import refuse_outdated
 
 try:
     from django.tasks import TaskContext as TaskContext
@@ -21,8 +19,7 @@ try:
     from django.utils.json import normalize_json as normalize_json
 except ImportError:
     import_module("django_tasks")
-    if _version := outdated_version():
-        raise ImproperlyConfigured(f"{describe_outdated(_version)}: run {UPGRADE}") from None
+    refuse_outdated()
 
     from django_tasks import TaskContext as TaskContext
     from django_tasks import TaskResult as TaskResult
