@@ -5,12 +5,20 @@ from __future__ import annotations
 import sys
 from functools import cache
 
+_BACKPORT_NAMES = {"InvalidTask": "InvalidTaskError"}  # in django-tasks 0.12
+
 
 def framework_error(name: str, message: str) -> Exception:
     """Return an exception that the class with this name catches, from whichever package."""
+    return _combined(*classes_named(name))(message)
+
+
+def classes_named(name: str) -> tuple[type[Exception], ...]:
+    """Return the class of each package that has been imported, given Django's name for it."""
+    names = name, _BACKPORT_NAMES.get(name, name)
     modules = map(sys.modules.get, ("django.tasks.exceptions", "django_tasks.exceptions"))
-    classes = dict.fromkeys(getattr(module, name) for module in modules if hasattr(module, name))
-    return _combined(*classes)(message)
+    found = (getattr(module, each, None) for module in modules for each in names)
+    return tuple(dict.fromkeys(each for each in found if each))
 
 
 @cache

@@ -25,6 +25,7 @@ from . import store
 from .connections import overwrite
 from .database import DjangoStore, alias
 from .declarations import declared_limits, declared_middleware, declared_task
+from .exceptions import classes_named, framework_error
 from .execution import new_result
 from .framework import BaseTaskBackend, TaskResult, is_task, normalize_json
 from .signals import send_enqueued
@@ -38,6 +39,12 @@ _PER_TENANT_LIMIT = "{{'per_tenant': True}} to a list in ALKSTORE_LIMITS[{queue!
 
 class StoringBackend(BaseTaskBackend):
     """The base class of the backends that store their jobs in alkstore."""
+
+    def validate_task(self, task: Any) -> None:
+        try:
+            super().validate_task(task)
+        except classes_named("InvalidTask") as error:
+            raise framework_error("InvalidTask", str(error)) from None
 
     def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
         """Called at the end of an enqueue with the queue, ID and result of each new job."""

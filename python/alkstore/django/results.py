@@ -15,10 +15,10 @@ from .connections import overwrite
 from .declarations import declared_history, declared_task
 from .exceptions import framework_error
 from .execution import django_time, enqueued_task, new_result
-from .framework import TaskError, TaskResult, TaskResultStatus, is_task
+from .framework import TaskResult, TaskResultStatus, is_task
 from .history import covers, declares_history, stored_history
 from .stored_job import StoredJob, read_job, read_status
-from .task_errors import errors_of
+from .task_errors import StoredError, errors_of
 
 _STATUSES = {
     "waiting": "READY",
@@ -108,7 +108,7 @@ def _result_of(stored: StoredJob, task: Any, payload: dict[str, Any]) -> TaskRes
         finished_at=django_time(stored.status.ended_at),
         worker_ids=stored.worker_ids,
         errors=[
-            TaskError(exception_class_path=path, traceback=trace)
+            StoredError(exception_class_path=path, traceback=trace)
             for path, trace in errors_of(stored)
         ],
         _return_value=stored.status.result,
@@ -126,7 +126,9 @@ def _find(backend: Any, result_id: object, tenant: str | None) -> StoredJob | No
     if status.queue is None or status.queue.startswith("__alkstore_"):
         return None
     base, found_tenant = split_tenant(status.queue)
-    if tenant not in (None, found_tenant) or (backend.queues and not covers(backend.queues, status.queue)):
+    if tenant not in (None, found_tenant) or (
+        backend.queues and not covers(backend.queues, status.queue)
+    ):
         return None
     is_kept = status.state in ("succeeded", "cancelled") or declares_history(status.queue)
     if not (is_kept or covers(stored or stored_history(store), status.queue)):

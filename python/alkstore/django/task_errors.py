@@ -4,14 +4,30 @@ from __future__ import annotations
 
 import builtins
 import re
+from pkgutil import resolve_name
 
+from .framework import TaskError
 from .stored_job import StoredJob
 
 _TRACEBACK = re.compile(r"^(  \+ Exception Group )?Traceback \(most recent call last\):$", re.M)
 # Without a stored traceback, a SyntaxError starts with its location.
 _CLASS = re.compile(r'(?:File ".*\n(?: .*\n)*)?([\w.<>]+)(?:: |$)', re.M)
 _LAPSED = "the claim expired"
-_WITHOUT_EXCEPTION = re.compile(rf"({_LAPSED}|expired|max attempts exceeded)$|the handler's process ")
+_WITHOUT_EXCEPTION = re.compile(rf"({_LAPSED}|expired|max attempts exceeded)$")
+
+
+class StoredError(TaskError):
+    """Also finds a nested class such as `Order.DoesNotExist`, which Django cannot import."""
+
+    @property
+    def exception_class(self) -> type[BaseException]:
+        try:
+            found = resolve_name(self.exception_class_path)
+        except (AttributeError, ValueError) as error:
+            raise ImportError(f"cannot import {self.exception_class_path!r}: {error}") from error
+        if isinstance(found, type) and issubclass(found, BaseException):
+            return found
+        raise ValueError(f"{self.exception_class_path!r} is not an exception class")
 
 
 def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
@@ -28,7 +44,9 @@ def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
     deaths = {each.error for each in failures if each.outcome == "dead"}
     if job and job.last_error:  # a last retry sets both errors
         deaths = (deaths | {job.last_error}) - {job.retry_error}
-    errors = [_parse(text, "alkstore.Fail" if text in deaths else "alkstore.Retry") for text in texts]
+    errors = [
+        _parse(text, "alkstore.Fail" if text in deaths else "alkstore.Retry") for text in texts
+    ]
     if status.state == "cancelled":
         errors.append(("asyncio.CancelledError", "the job was cancelled\n"))
     if status.result_error:
@@ -39,7 +57,9 @@ def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
 def _parse(text: str, default: str) -> tuple[str, str]:
     """`default` is the class of a text that names none."""
     if _WITHOUT_EXCEPTION.match(text):
-        default = "alkstore.Fail"
+        default = "alkstore.Fail"  # as in task_finished
+    elif text.startswith("the handler's process "):
+        default = "builtins.ChildProcessError"
     start = _TRACEBACK.search(text)
     summary, trace = (text[: start.start()], text[start.start() :]) if start else (text, "")
     found = _CLASS.match(summary)

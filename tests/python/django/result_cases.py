@@ -5,9 +5,11 @@
 import asyncio
 import json
 import os
+import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from datetime import timedelta
+from types import SimpleNamespace
 from unittest import skipUnless
 from unittest.mock import patch
 from uuid import uuid4
@@ -40,6 +42,7 @@ queue = store.queue("default")
 ERRORS = [
     ValueError("two\nlines"),
     KeyError(),
+    Order.DoesNotExist(),
     json.JSONDecodeError("bad", "", 0),
     SyntaxError("bad", ("file.py", 1, 1, "a b")),
     ExceptionGroup("both", [OSError(), KeyError()]),
@@ -246,6 +249,18 @@ class Results(TestCase):
         self.assertRaises(TaskResultDoesNotExist, echo.using(tenant=8).get_result, result.id)
         self.assertRaises(TaskResultMismatch, secret.get_result, result.id)
 
+    def test_the_exception_classes_of_both_packages_match(self):
+        class Other(Exception): ...
+
+        [name] = {"django.tasks.exceptions", "django_tasks.exceptions"} - {
+            TaskResultMismatch.__module__
+        }
+        module = SimpleNamespace(TaskResultDoesNotExist=Other, InvalidTaskError=Other)
+        with patch.dict(sys.modules, {name: module}):
+            self.assertRaises(TaskResultDoesNotExist, echo.get_result, "")
+            self.assertRaises(Other, echo.get_result, "")
+            self.assertRaises(Other, echo.using, priority=101)
+
     def test_erased_and_purged_jobs_do_not_exist(self):
         erased, purged = echo.using(tenant=7).enqueue(1), echo.enqueue(1)
         run_tasks()
@@ -334,7 +349,7 @@ class Workers(TransactionTestCase):
         value, crashed = report_progress.enqueue(), crash.enqueue()
         self.work("--processes", "--concurrency=1")
         assert fresh(value).return_value[0] == 2
-        assert outcome(crashed) == ("FAILED", 1, [Fail])
+        assert outcome(crashed) == ("FAILED", 1, [ChildProcessError])
         for result, attempts in (lapsed, 1), (expired, 0):
             while not fresh(result).is_finished:
                 store.queue(result.task.queue_name).sweep_expired()
