@@ -5,29 +5,30 @@ from __future__ import annotations
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
+from contextlib import ExitStack
 from dataclasses import replace
+from functools import partial
 from typing import Any, Self, TypeVar
 
-from asgiref.sync import async_to_sync, sync_to_async
 from django.db import transaction
 from django.utils import timezone
 
-from ..calls import Operation
 from ..calls.arguments import seconds, split_tenant
 from ..runner.batches import Tree
 from ..runner.continuation import Continuation
 from ..runner.debounce import DEBOUNCE_OPTIONS
 from ..runner.declarations import QUEUE_ARGUMENTS
-from ..runner.middleware import is_async_middleware
-from ..runner.producer import Declared, PreparedCall, Producer
+from ..runner.middleware import TaskContext
+from ..runner.producer import Declared, Enqueueing, PreparedCall, Producer, enqueue_step
 from ..store import Store, StoreCalls
 from . import store
 from .connections import overwrite
-from .database import DjangoStore, alias
+from .database import alias
 from .declarations import declared_limits, declared_middleware, declared_task
 from .exceptions import classes_named, framework_error
 from .execution import new_result
 from .framework import BaseTaskBackend, TaskResult, is_task, normalize_json
+from .middleware import run_inside
 from .signals import send_enqueued
 
 T = TypeVar("T")
@@ -50,13 +51,6 @@ class StoringBackend(BaseTaskBackend):
         """Called at the end of an enqueue with the queue, ID and result of each new job."""
 
 
-class _AwaitedStore(DjangoStore):
-    """Sends each call from the event loop back to the thread that has the caller's connection."""
-
-    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
-        return sync_to_async(store._execute)(describe)
-
-
 class _Stores:
     inline = None  # in Django, the backend decides this
 
@@ -64,7 +58,7 @@ class _Stores:
         return store
 
     async def async_store(self, tx: object = None) -> StoreCalls[Any]:
-        return _AwaitedStore()
+        raise NotImplementedError  # async callers use sync_to_async, to get Django's connection
 
     def is_same(self, other: object) -> bool:
         return other is self
@@ -89,7 +83,7 @@ class DjangoProducer(Producer):
             name=name_of(task),
             timeout_s=None if timeout_s is None else seconds("timeout_s", timeout_s),
             database=_STORES,
-            middleware=declared_middleware(),
+            middleware=(),  # _in_middleware applies it
             find_queue=lambda store, name: store.queue(name, **queue_options),
             limits=declared_limits() if has_tenant else {},
             app_name="django",
@@ -110,7 +104,14 @@ class DjangoProducer(Producer):
 
     def enqueue(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         payload = self._payload(args, kwargs)
-        return _announce([(self, payload, _call(self._enqueue, self._aenqueue, payload))])[0]
+
+        def send(step: Enqueueing) -> int | None:
+            if (job_id := self._enqueue(step[0][0])) is not None:
+                step[1].append(job_id)
+            return job_id
+
+        job_id = _in_middleware([(self._context(()), [payload])], send)
+        return _announce([(self, payload, job_id)])[0]
 
     def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
         sender, payloads, tasks = self._batch(calls)
@@ -122,7 +123,12 @@ class DjangoProducer(Producer):
             ]
         for each in tasks:
             require_alkstore(each.task, "a batch with jobs for alkstore")
-        job_ids = _call(sender._enqueue_batch, sender._aenqueue_batch, payloads, tasks)
+
+        def send(step: Enqueueing) -> list[int]:
+            step[1].extend(job_ids := sender._enqueue_batch(step[0], tasks))
+            return job_ids
+
+        job_ids = _in_middleware([(sender._context(tasks), payloads)], send)
         return _announce(zip(owners, payloads, job_ids, strict=True))
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
@@ -145,7 +151,11 @@ class DjangoTree(Tree):
 
     def send(self) -> list[TaskResult]:
         """Enqueue all jobs, and return the results of the outermost calls."""
-        _call(self.enqueue, self.aenqueue)
+        groups = [
+            (tasks[0]._context(tasks), tasks[0]._with_extras(payloads, tasks))
+            for tasks, payloads in self._groups()
+        ]
+        _in_middleware(groups, lambda *steps: self._send(store, list(steps)))
         # A continuation whose claim has expired has no IDs.
         jobs = zip(self._tasks, self._payloads, self._job_ids, strict=False)
         return _announce(jobs)[: self._roots]
@@ -170,10 +180,25 @@ def _as_declared(task: Any) -> Any:
     return found if is_task(found) else None  # a test may have put a mock there
 
 
-def _call(sync: Callable[..., T], awaited: Callable[..., Any], *args: Any) -> T:
-    """Enqueue in an event loop if middleware needs one. An async caller's own loop is used."""
-    needs_loop = any(map(is_async_middleware, declared_middleware()))
-    return async_to_sync(awaited)(*args) if needs_loop else sync(*args)
+def _in_middleware(
+    groups: list[tuple[TaskContext, list[dict[str, Any]]]], send: Callable[..., T]
+) -> T:
+    """Call `send` with an `Enqueueing` for each group of payloads, inside its middleware.
+
+    Unlike a `with` block, a callback lets sync middleware stay in the thread that can use the ORM.
+    """
+    if not groups or not (middleware := declared_middleware()):
+        return send(*((payloads, []) for _, payloads in groups))
+    (context, payloads), *others = groups
+    sent: list[T] = []
+
+    def body() -> None:
+        with enqueue_step(payloads, context, last) as step:
+            sent.append(_in_middleware(others, partial(send, step)))
+
+    with ExitStack() as last:
+        run_inside(middleware, context, body)
+    return sent[0]
 
 
 def _announce(jobs: Iterable[tuple[Any, dict[str, Any], int | None]]) -> list[TaskResult]:

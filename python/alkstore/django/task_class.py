@@ -23,6 +23,7 @@ from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_of
 from ..runner.keyed_schedules import TaskSchedule, check_no_delay
 from ..runner.producer import PreparedCall
 from . import results, store, waiting
+from .backport import RefusesOldDecorator
 from .framework import Task, TaskResult
 from .producer import DjangoProducer, DjangoTree, StoringBackend, options_of, require_alkstore
 
@@ -40,7 +41,7 @@ class DjangoOptions(TypedDict, total=False):
 
 
 @dataclass(frozen=True, kw_only=True, eq=False)  # only Django's own fields are compared
-class AlkstoreTask(Task, Generic[P, R]):
+class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     """A Django task with the options of an alkstore job.
 
     `@task` returns one if its backend is alkstore's, and `task_options()` always does. The methods

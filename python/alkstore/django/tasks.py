@@ -62,6 +62,7 @@ R = TypeVar("R", covariant=True)
 H = TypeVar("H", bound=Callable[[DeadJob], object] | None)
 
 _schedules: dict[str, tuple[AlkstoreTask[..., Any], Schedule]] = {}  # by the task's name
+_keeping: dict[str, AlkstoreTask[..., Any]] = {}  # those with keep_result=True, by name
 _escaped_limits: dict[str, object] = {}  # see Continuation.warned
 declared_settings = QueueSettings()  # holds the hook; the history is in Django's settings
 
@@ -136,6 +137,8 @@ def task_options(
             register_name(declared.stored_name, declared)
         if name is not None and (inner := _schedules.pop(name_of(task), None)):
             _schedules[name] = declared, inner[1]  # another task_options() declared the schedule
+        if declared.keep_result:
+            _keeping[name_of(declared)] = declared
         if schedule is not None:
             context = [None] if declared.takes_context else []
             check_periodic_call(name_of(declared), declared.func, *context)
@@ -190,7 +193,15 @@ def on_dead(function: Any = OMITTED, /, *, notice_queue: str | None = None) -> A
 
 def queue_settings() -> QueueSettings:
     """Return the project's history and hook, or raise `ImproperlyConfigured`."""
-    return replace(declared_settings, history=declared_history())
+    kept = {
+        name: task.queue_name
+        for name, task in _keeping.items()
+        if isinstance(task.get_backend(), AlkstoreBackend)
+    }
+    example = "ALKSTORE_HISTORY = {{{queue!r}: 86400}}"
+    return replace(
+        declared_settings, history=declared_history(), results=kept, history_example=example
+    )
 
 
 class AlkstoreBackend(StoringBackend):

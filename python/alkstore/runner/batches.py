@@ -94,8 +94,7 @@ class Tree:
                 stack.enter_context(tasks[0]._enqueueing(payloads, tasks))
                 for tasks, payloads in self._groups()
             ]
-            job_ids = execute_in_tx(store, partial(self._describe, store, contexts))
-            roots = self._report(contexts, job_ids)
+            roots = self._send(store, contexts)
         if inline := self._database.inline:
             inline.run(self._new_jobs(), self._tx)
         return roots
@@ -112,6 +111,10 @@ class Tree:
         if inline := self._database.inline:
             await inline.arun(self._new_jobs(), self._tx)
         return roots
+
+    def _send(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> list[int]:
+        job_ids = execute_in_tx(store, partial(self._describe, store, contexts))
+        return self._report(contexts, job_ids)
 
     def _new_jobs(self) -> list[tuple[str, int]]:
         return [(self._tasks[at].queue, job_id) for at, job_id in enumerate(self._job_ids)]

@@ -247,7 +247,7 @@ class Producer:
         with (
             ExitStack() as last,
             applied(self._definition.middleware, context),
-            _enqueue_step(payloads, context, last) as enqueueing,
+            enqueue_step(payloads, context, last) as enqueueing,
         ):
             yield enqueueing
 
@@ -257,7 +257,7 @@ class Producer:
     ) -> AsyncIterator[Enqueueing]:
         with ExitStack() as last:
             async with applied_async(self._definition.middleware, context):
-                with _enqueue_step(payloads, context, last) as enqueueing:
+                with enqueue_step(payloads, context, last) as enqueueing:
                     yield enqueueing
 
     def _batch(
@@ -322,7 +322,7 @@ def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:
 
 
 @contextmanager
-def _enqueue_step(
+def enqueue_step(
     payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
 ) -> Iterator[Enqueueing]:
     """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""

@@ -23,7 +23,7 @@ from typing import (
 )
 from uuid import UUID
 
-from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
+from ..calls.arguments import Duration, at_least, public_name, seconds, short_repr, sized_name
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
@@ -594,7 +594,9 @@ def _import_app(
 
 def _boolean(name: str, value: object) -> bool:
     if not isinstance(value, bool):
-        raise InvalidOption(f"invalid_option: {name} must be True or False, not {short_repr(value)}")
+        raise InvalidOption(
+            f"invalid_option: {name} must be True or False, not {short_repr(value)}"
+        )
     return value
 
 

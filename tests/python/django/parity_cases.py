@@ -74,6 +74,12 @@ def recording(context):
         seen.append((context.task, context.queue, context.tenant, len(context.job_ids)))
 
 
+@contextmanager
+def querying(context):
+    part.get_counts()  # Django refuses this in an event loop
+    yield
+
+
 @asynccontextmanager
 async def awaiting(context):
     token = variable.set(1)
@@ -348,7 +354,7 @@ class Enqueueing(Case):
         for result in self.signals[1:]:
             assert result.task.get_job(result.id).payload["args"] == result.args
 
-    @override_settings(ALKSTORE_MIDDLEWARE=["parity_cases.awaiting"])
+    @override_settings(ALKSTORE_MIDDLEWARE=["parity_cases.awaiting", "parity_cases.querying"])
     def test_async_middleware_keeps_the_callers_transaction_and_loop(self):
         async def view():
             await asyncio.gather(part.aenqueue(), part.aenqueue())
@@ -360,6 +366,13 @@ class Enqueueing(Case):
             assert metadata == [{"awaited": True}] * 12
             transaction.set_rollback(True)
         assert enqueued(store, "default") == []
+
+    @override_settings(ALKSTORE_HISTORY={})
+    @mock.patch.dict("alkstore.django.tasks._keeping")
+    def test_keep_result_requires_a_history(self):
+        task_options(keep_result=True)(async_step)
+        with self.assertRaisesRegex(InvalidOption, "ALKSTORE_HISTORY"):
+            run_tasks()
 
     def test_an_invalid_id_is_refused(self):
         for job_id in ("", "0b9d-4c", "9" * 5000, None):
