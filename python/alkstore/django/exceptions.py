@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 from functools import cache
+from typing import Any
 
 _BACKPORT_NAMES = {"InvalidTask": "InvalidTaskError"}  # in django-tasks 0.12
 
@@ -13,7 +14,7 @@ def framework_error(name: str, message: str) -> Exception:
     return _combined(*classes_named(name))(message)
 
 
-def classes_named(name: str) -> tuple[type[Exception], ...]:
+def classes_named(name: str) -> tuple[Any, ...]:
     """Return the class of each package that has been imported, given Django's name for it."""
     names = name, _BACKPORT_NAMES.get(name, name)
     modules = map(sys.modules.get, ("django.tasks.exceptions", "django_tasks.exceptions"))

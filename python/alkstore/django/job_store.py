@@ -20,7 +20,7 @@ from .database import DjangoStore, alias
 def join_transactions(job: JobHandle[Any]) -> None:
     """Apply `JoiningStore` to a job with sync methods. Async code cannot be inside `atomic()`."""
     if job._store is cast(Any, job._store)._sync_store:
-        job._bind(JoiningStore(job))
+        job._bind(cast(Any, JoiningStore(job)))
 
 
 class JoiningStore:

@@ -347,7 +347,7 @@ class Workers(TransactionTestCase):
         store.queue("emails").pause()
         expired = echo.using(expires_s=1, queue_name="emails").enqueue()
         value, crashed = report_progress.enqueue(), crash.enqueue()
-        self.work("--processes", "--concurrency=1")
+        self.work("--processes=1")
         assert fresh(value).return_value[0] == 2
         assert outcome(crashed) == ("FAILED", 1, [ChildProcessError])
         for result, attempts in (lapsed, 1), (expired, 0):
