@@ -33,7 +33,7 @@ TOPICS = {
         "Limit Swept"
     ),
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
-    "Retry Snooze Fail StopToken",
+    "Retry Snooze Fail worker:JobInterrupted StopToken",
     "Tasks": "tasks: tasks:App tasks:Task tasks:PreparedCall tasks:Batch "
     "tasks:Cron tasks:Daily tasks:TaskSchedule "
     "tasks:current_job tasks:TaskContext tasks:DeadJob "

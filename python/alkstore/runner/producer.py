@@ -135,6 +135,9 @@ class Producer:
         raise NotImplementedError
 
     def _enqueue(self, payload: dict[str, Any]) -> int | None:
+        if not (self._definition.middleware or self._extras or self._definition.database.inline):
+            queue = self._find_queue(self._store(), self.queue)
+            return debounce.enqueue(queue, payload, self._options)
         with self._enqueueing([payload]) as ([payload], job_ids):
             queue = self._find_queue(self._store(), self.queue)
             job_id = debounce.enqueue(queue, payload, self._options)

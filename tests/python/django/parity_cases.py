@@ -220,7 +220,7 @@ def stored_jobs(api, scenario):
     queue, jobs = api.store.queue("default"), []
     for job_id in range(first + 1, marker.enqueue(0)):
         if job := queue.get_job(job_id) or queue.tenant(7).get_job(job_id):
-            values = asdict(job) | {"id": None, "payload": job.payload}
+            values = asdict(job) | {"id": None, "payload": job.payload, "payload_text": None}
             for name, value in values.items():
                 if isinstance(value, datetime) and value < LATER:
                     values[name] = round((value - job.created_at) / timedelta(minutes=1))
