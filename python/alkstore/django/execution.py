@@ -16,7 +16,7 @@ from django.conf import settings
 from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
-from ..job import JobHandle, JobRecord, Retry, Snooze, check_result
+from ..job import Fail, JobHandle, JobRecord, Retry, Snooze, check_result
 from ..runner.attempts import (
     attempt,
     attempt_context,
@@ -218,10 +218,11 @@ def finish_attempt(job: JobHandle[Any], result: TaskResult, error: BaseException
 
 
 def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
-    """True for a retry that the task has requested, a cancellation and a shutdown."""
+    """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
     from ..worker.interrupted import JobInterrupted  # producers do not load the worker
 
-    if isinstance(error, Retry):
+    retried = (Retry, *(job._retry_on or ()))
+    if isinstance(error, retried) and not isinstance(error, Fail) and job._timeout is None:
         return job.counted_attempt < job.max_attempts
     is_cancelled = isinstance(error, CancelledError) and "_is_stopped" in vars(job)
     return is_cancelled or isinstance(error, JobInterrupted)

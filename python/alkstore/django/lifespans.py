@@ -89,7 +89,8 @@ async def _entered_async(managers: list[Any]) -> AsyncIterator[None]:
 async def _in_thread(manager: AbstractContextManager[None]) -> AsyncIterator[None]:
     """Keep a sync lifespan out of the event loop, where it could not use the ORM."""
     context, thread = copy_context(), ThreadPoolExecutor(1, "lifespan")
-    run: Any = partial(asyncio.get_running_loop().run_in_executor, thread, context.run)
+    loop: Any = asyncio.get_running_loop()
+    run = partial(loop.run_in_executor, thread, context.run)
     try:
         await run(manager.__enter__)
         for variable, value in context.items():

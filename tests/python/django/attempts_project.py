@@ -120,7 +120,7 @@ async def async_middleware(context):
         yield
 
 
-@task_options(name="stable")
+@task_options(name="stable", retry_on=ConnectionError)
 @task
 def work(kind):
     query()
@@ -132,6 +132,9 @@ def work(kind):
     elif kind == "crashes":
         os._exit(9)
     elif kind == "retries":
+        if current_job().attempt == 1:
+            current_job().retry(delay_s=0)  # skips the backoff
+            raise ConnectionError
         raise Retry(delay_s=0)
     elif kind == "fails":
         raise Fail("expired")
@@ -178,7 +181,7 @@ def deaths():
     while queue.get_job(killed).condition == "processing" or not list(queue.dead_jobs()):
         queue.sweep_expired()
         time.sleep(0.05)
-    work.using(max_attempts=2).enqueue("retries")
+    work.using(max_attempts=3).enqueue("retries")
     work.enqueue("fails")
     run_worker()
 

@@ -94,9 +94,10 @@ def test_a_timeout_or_crash_sends_task_finished_once(options: list[str]) -> None
 
 
 def check_deaths(events: dict[str, Any]) -> None:
-    expected = ["expires, Fail", "fails, Fail", "killed, Fail", *["retries, Retry"] * 2]
+    expected = ["expires, Fail", "fails, Fail", "killed, Fail", "retries, ConnectionError"]
+    expected += ["retries, Retry"] * 2
     assert sorted(events["finished"]) == expected
-    assert sorted(events["mail"]) == ["Fail", "Fail", "Retry"]  # not the expiry or the first Retry
+    assert sorted(events["mail"]) == ["Fail", "Fail", "Retry"]  # not the expiry or earlier retries
 
 
 def test_an_expiry_or_a_killed_worker_sends_task_finished_before_the_hook() -> None:
