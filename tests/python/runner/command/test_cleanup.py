@@ -49,7 +49,7 @@ import asyncio, hooks
 from alkstore.tasks import App, current_job
 
 app = App("app.db")
-app.middleware(hooks.{middleware})
+app.use(hooks.{middleware})
 
 def clean_up():
     for loop in hooks.loops:
