@@ -100,8 +100,7 @@ async def async_lifespan():
 class SyncMiddleware:
     @contextmanager
     def __call__(self, context):
-        if context.job:
-            query()
+        query()
         with inside(context.metadata.setdefault("user", "nobody" if context.job else "ada")):
             try:
                 with suppress(KeyError):
