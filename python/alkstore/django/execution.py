@@ -221,7 +221,7 @@ def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
     """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
     from ..worker.interrupted import JobInterrupted  # producers do not load the worker
 
-    retried = (Retry, *(job._retry_on or ()))
+    retried: tuple[type[BaseException], ...] = (Retry, *(job._retry_on or ()))
     if isinstance(error, retried) and not isinstance(error, Fail) and job._timeout is None:
         return job.counted_attempt < job.max_attempts
     is_cancelled = isinstance(error, CancelledError) and "_is_stopped" in vars(job)
