@@ -65,7 +65,7 @@ async def echo_async(value, sleep_s=0):
     return value
 
 
-@task_options(keep_result=False, name="private")
+@task_options(keep_result=False)
 @task
 def secret():
     return "secret"
@@ -122,6 +122,7 @@ def leave_transaction_open():
     return 1
 
 
+@task_options(name="crash")
 @task
 def crash():
     os._exit(3)
@@ -272,7 +273,7 @@ class Results(TestCase):
     def test_malformed_ids_and_other_programs_jobs_do_not_exist(self):
         own = echo.enqueue().id
         ids = ["", "x", "-1", "0", "²", "9" * 19, "9" * 5000, None, True, 1.0, uuid4(), f" {own}"]
-        payloads = [1, {}, {"task": "os.getpid"}, {"task": "gone"}, {"task": "private", "args": 1}]
+        payloads = [1, {}, {"task": "os.getpid"}, {"task": "gone"}, {"task": "crash", "args": 1}]
         ids += queue.enqueue_batch(payloads)
         other = store.queue("other")
         other.set_history(60)
