@@ -23,7 +23,6 @@ from typing import TYPE_CHECKING, Any, Protocol, cast, overload
 
 from .calls import Call
 from .calls.arguments import (
-    error_text,
     may_have_tenants,
     split_tenant,
     tenant_prefix,
@@ -31,18 +30,16 @@ from .calls.arguments import (
 )
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
-from .consume.claimed_job import ClaimedJob, claim_jobs
 from .engines.interface import BaseStore
 from .errors import is_missing_privilege
-from .job import Handler, JobHandle, Limit, check_result
+from .job import Handler, JobHandle, check_result
 from .queue_base import QueueBase
 from .runner.direct import await_handler, claim_ignoring_limits, settle_failure
 from .store import Store
 from .target import Target
-from .worker.executors.coroutines import as_async_store
-from .worker.handlers import HandlerLookup, Route, Routes
+from .worker.handlers import HandlerLookup, Routes
 from .worker.lifespan import Lifespan, LifespanScope
-from .worker.outcomes import Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
+from .worker.outcomes import Fail, Retry, Snooze
 from .worker.worker import queue_name, running_loop
 
 if TYPE_CHECKING:  # tasks need pydantic, and this module does not
@@ -109,10 +106,11 @@ def _django_calls(task: Any, queue: str | QueueBase[Any]) -> list[dict[str, Any]
     if tenant := getattr(task, "tenant", None):
         queue = tenant_queue_name(queue_name(queue), tenant)
     function = partial(task.func, None) if task.takes_context else task.func
+    names = (task.module_path, getattr(task, "stored_name", None) or task.module_path)
     return [
         signature(function).bind(*each.get("args") or [], **each.get("kwargs") or {}).arguments
         for each in enqueued(cast(Store, integration.store), queue)
-        if isinstance(each, dict) and each.get("task") == task.module_path
+        if isinstance(each, dict) and each.get("task") in names
     ]
 
 

@@ -84,7 +84,8 @@ def _own_receivers(signal: Any, sender: type) -> list[Any]:
     return [
         receiver
         for receiver in (*sync, *not_sync)
-        if getattr(receiver, "__module__", None) not in _LOGGING_MODULES
+        if getattr(receiver, "__module__", None)
+        not in (*_LOGGING_MODULES, "alkstore.django.immediate")
     ]
 
 

@@ -32,7 +32,7 @@ from ..runner.keyed_schedules import TaskSchedule
 from ..runner.middleware import TaskContext
 from ..runner.producer import PreparedCall
 from ..runner.settings import QueueSettings
-from . import results
+from . import immediate, results
 from .declarations import declared_history, declared_limits, register_name
 from .execution import execute, execute_hook, find_task
 from .framework import Task, TaskResult, is_task, task_backends
@@ -46,6 +46,7 @@ __all__ = [
     "Cron",
     "Daily",
     "DeadJob",
+    "InlineBackend",
     "PreparedCall",
     "TaskContext",
     "TaskSchedule",
@@ -65,6 +66,8 @@ _schedules: dict[str, tuple[AlkstoreTask[..., Any], Schedule]] = {}  # by the ta
 _keeping: dict[str, AlkstoreTask[..., Any]] = {}  # those with keep_result=True, by name
 _escaped_limits: dict[str, object] = {}  # see Continuation.warned
 declared_settings = QueueSettings()  # holds the hook; the history is in Django's settings
+
+immediate.connect()
 
 
 class _DjangoTask(Protocol[P, R]):
@@ -131,6 +134,7 @@ def task_options(
         if not is_task(task):
             raise TypeError(f"{task!r} is not a Django task: put @task_options(...) above @task")
         if not isinstance(task, AlkstoreTask):  # its backend is another one, as in many tests
+            immediate.connect()  # its package may have been imported after this module
             task = AlkstoreTask(**{each.name: getattr(task, each.name) for each in fields(Task)})
         declared: AlkstoreTask[..., Any] = replace(task, **given(options))
         if declared.stored_name is not None:
@@ -222,6 +226,27 @@ class AlkstoreBackend(StoringBackend):
 
     def get_result(self, result_id: str) -> TaskResult:
         return results.get_result(self, result_id)
+
+
+class InlineBackend(AlkstoreBackend):
+    """A `BACKEND` for tests and development that runs each task before `enqueue()` returns.
+
+    It works like `App.inline`. `enqueue()` raises the exception of a task's last attempt, unless
+    the setting has `"RAISES": False` beside `BACKEND`.
+    """
+
+    def __init__(self, alias: str, params: dict[str, Any]) -> None:
+        super().__init__(alias, params)
+        self._raises = params.get("RAISES", True)
+        if not isinstance(self._raises, bool):
+            raise ImproperlyConfigured(
+                f"TASKS[{alias!r}]['RAISES'] must be True or False, not {self._raises!r}"
+            )
+
+    def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
+        from .inline import inline_mode, update_results  # other producers do not load the worker
+
+        update_results(results, inline_mode(run, queue_settings).run(jobs, raises=self._raises))
 
 
 def backends() -> list[AlkstoreBackend]:

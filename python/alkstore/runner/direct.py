@@ -52,7 +52,12 @@ async def await_handler(
 
 
 def settle_failure(
-    store: Store, job: JobHandle[Any], error: BaseException, lifespan: LifespanScope, *, inline: bool = False
+    store: Store,
+    job: JobHandle[Any],
+    error: BaseException,
+    lifespan: LifespanScope,
+    *,
+    inline: bool = False,
 ) -> bool:
     """Retry, release or fail a job whose handler raised. Returns True if it will be retried."""
     if lifespan.has_ended_early():

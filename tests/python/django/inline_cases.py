@@ -7,7 +7,13 @@ from django.contrib.auth.models import Group
 from django.db import IntegrityError, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
-from alkstore.django.tasks import continue_with, current_job, declared_settings, on_dead, task_options
+from alkstore.django.tasks import (
+    continue_with,
+    current_job,
+    declared_settings,
+    on_dead,
+    task_options,
+)
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 
@@ -95,7 +101,8 @@ class Shared:
 @backend(INLINE)
 class InTransaction(Shared, TestCase):
     @override_settings(
-        ALKSTORE_MIDDLEWARE=["inline_cases.middleware"], ALKSTORE_LIFESPANS=["inline_cases.lifespan"]
+        ALKSTORE_MIDDLEWARE=["inline_cases.middleware"],
+        ALKSTORE_LIFESPANS=["inline_cases.lifespan"],
     )
     def test_names_middleware_and_lifespans_apply(self):
         create.enqueue("a")

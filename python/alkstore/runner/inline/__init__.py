@@ -1,5 +1,4 @@
 """Inline mode, in which an enqueue call runs the jobs that it has stored."""
 
-from .mode import Inline, Tasks
-
-__all__ = ["Inline", "Tasks"]
+from .mode import Inline as Inline
+from .mode import Tasks as Tasks

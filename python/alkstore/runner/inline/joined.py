@@ -8,7 +8,6 @@ from contextlib import contextmanager, suppress
 from functools import partial
 from typing import Any, cast
 
-from ...awaited import AsyncStore
 from ...calls import Call, no_rows
 from ...calls.transaction import AsyncTransaction, Transaction
 from ...engines.adapters import _is_async

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import ExitStack, suppress
 from contextvars import ContextVar, copy_context
 from threading import Lock
 from typing import Any, NamedTuple, TypeAlias
@@ -199,7 +199,12 @@ class _Run:
             is_retried = job._settled_by == "retry"
             may_be_dead = job._settled_by in ("retry", "fail")
         hook = self._tasks.settings.hook
-        if may_be_dead and hook and not is_notice(job) and (queue := hook.notice_queue_of(job.queue)):
+        if (
+            may_be_dead
+            and hook
+            and not is_notice(job)
+            and (queue := hook.notice_queue_of(job.queue))
+        ):
             self._jobs.add(queue, -job.id, self._generation)
         return is_retried
 

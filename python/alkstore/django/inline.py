@@ -1,0 +1,100 @@
+"""Runs jobs on the caller's connection, for `InlineBackend` and `run_tasks()`."""
+
+from __future__ import annotations
+
+import asyncio
+from collections.abc import Callable, Iterator
+from contextlib import ExitStack, contextmanager
+from functools import cache, partial
+from types import SimpleNamespace
+from typing import Any
+
+from asgiref.sync import sync_to_async
+from django.db import DatabaseError, connections, transaction
+
+from ..calls import Operation
+from ..job import JobHandle
+from ..runner.dead_jobs import is_notice
+from ..runner.inline import Inline, Tasks
+from ..runner.periodic import is_timer_job
+from ..runner.settings import QueueSettings
+from ..worker import Route
+from . import store
+from .connections import overwrite
+from .database import DjangoStore
+from .declarations import declared_task, import_tasks_modules
+from .lifespans import project_lifespan
+
+_OUTCOME = (
+    "status",
+    "started_at",
+    "last_attempted_at",
+    "finished_at",
+    "errors",
+    "worker_ids",
+    "_return_value",
+)
+
+
+@cache
+def inline_mode(
+    run: Callable[[JobHandle[Any]], None], settings: Callable[[], QueueSettings]
+) -> Inline:
+    """Return the instance that all threads and backends share."""
+    import_tasks_modules()  # one of them may declare the hook
+    route = Route(partial(run_here, run))
+
+    def describe() -> Tasks:
+        declared = settings()
+        return Tasks(lambda job: route, declared.results.values(), declared, project_lifespan())
+
+    return Inline(SimpleNamespace(store=lambda tx: store), describe, raises=True)
+
+
+def update_results(results: list[Any], attempts: dict[int, JobHandle[Any]]) -> None:
+    """Give the results of an enqueue call the outcomes of their last attempts."""
+    for result in results:
+        last = getattr(attempts.get(int(result.id)), "_task_result", None)
+        if last is not None and last.is_finished:
+            overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
+
+
+def run_here(run: Callable[[JobHandle[Any]], None], job: JobHandle[Any]) -> None:
+    if not (is_timer_job(job) or is_notice(job)):
+        declared_task(job.payload["task"])  # a worker would only retry this, but a test should fail
+    if not is_timer_job(job):
+        job._bind(_JobStore())
+    with savepoints():
+        run(job)
+
+
+class _JobStore(DjangoStore):
+    """Makes a job's methods async in an async task, as a worker does, on the caller's connection."""
+
+    def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
+        if asyncio._get_running_loop() is None:
+            return store._execute(describe)
+        return sync_to_async(store._execute)(describe)
+
+
+@contextmanager
+def savepoints() -> Iterator[None]:
+    with ExitStack() as stack:
+        for connection in connections.all(initialized_only=True):
+            if connection.in_atomic_block:
+                stack.enter_context(_savepoint(connection))
+        yield
+
+
+@contextmanager
+def _savepoint(connection: Any) -> Iterator[None]:
+    savepoint = connection.savepoint()
+    try:
+        yield
+    finally:
+        try:
+            connection.savepoint_commit(savepoint)
+        except DatabaseError:
+            # A statement failed. Keep the caller's transaction usable.
+            transaction.set_rollback(False, using=connection.alias)
+            connection.savepoint_rollback(savepoint)
