@@ -93,7 +93,7 @@ def calls(store):
         "JobHandle.heartbeat": lambda **given: claimed(store).heartbeat(**given),
         "StopToken.wait": stopped().wait,
         "Retry": partial(Retry, "429"),
-        "Worker": partial(Worker, store, {"q": print}),
+        "Worker": partial(Worker, store, {"q": print}, processes=1),
         "Route": partial(Route, print),
         "App": open_app,
         "App.limit": lambda **given: App(":memory:").limit("q", rate=1, **given),
