@@ -49,7 +49,8 @@ TOPICS = {
     "alembic:exclude_alkstore sqlite_utils_plugin:migrations __version__",
     "Testing": "testing: testing:enqueued testing:drain testing:adrain testing:use_database "
     "pytest_plugin:alkstore_url",
-    "Django": "django:store django.tasks:AlkstoreBackend django.tasks:task_options "
+    "Django": "django:store django.tasks:AlkstoreBackend django.tasks:InlineBackend "
+    "django.tasks:task_options "
     "django.tasks:Cron django.tasks:Daily django.tasks:TaskSchedule django.tasks:current_job "
     "django.tasks:AlkstoreTask django.tasks:PreparedCall django.tasks:Batch "
     "django.tasks:continue_with django.tasks:acontinue_with django.tasks:TaskContext "

@@ -381,7 +381,8 @@ class _Jobs:
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
-                if not (self._fast_forward and is_retried and isinstance(error, Exception)):
+                runs_again = self._fast_forward and is_retried
+                if not (runs_again and isinstance(error, Exception)):
                     raise
         else:
             self._execute(lambda: job._call("ack"))

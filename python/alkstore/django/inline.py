@@ -69,7 +69,7 @@ def run_here(run: Callable[[JobHandle[Any]], None], job: JobHandle[Any]) -> None
 
 
 class _JobStore(DjangoStore):
-    """Makes a job's methods async in an async task, as a worker does, on the caller's connection."""
+    """Makes a job's methods async in an async task, as in a worker, on the caller's connection."""
 
     def _execute(self, describe: Callable[[], Operation[Any]]) -> Any:
         if asyncio._get_running_loop() is None:

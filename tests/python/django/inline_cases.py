@@ -1,10 +1,11 @@
 """Cases for InlineBackend, ImmediateBackend and run_tasks(). test_inline_backend.py runs them."""
 
+# ruff: noqa: PT009, PT027
+
 from contextlib import asynccontextmanager, contextmanager
 from unittest import mock
 
-from django.contrib.auth.models import Group
-from django.db import IntegrityError, transaction
+from django.db import IntegrityError, connection, models, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
 from alkstore.django.tasks import (
@@ -25,6 +26,14 @@ except ImportError:
 INLINE = "alkstore.django.tasks.InlineBackend"
 IMMEDIATE = task.__module__.removesuffix(".base") + ".backends.immediate.ImmediateBackend"
 events = []
+
+
+class Group(models.Model):
+    id = models.AutoField(primary_key=True)
+    name = models.TextField(unique=True)
+
+    class Meta:
+        app_label = "inline_cases"
 
 
 def backend(path, **others):
@@ -67,6 +76,16 @@ def fan_out():
 
 
 class Shared:
+    @classmethod
+    def setUpClass(cls):
+        if Group._meta.db_table not in connection.introspection.table_names():
+            with connection.schema_editor() as editor:
+                editor.create_model(Group)
+        super().setUpClass()
+
+    def setUp(self):
+        Group.objects.all().delete()
+
     def test_the_result_is_finished(self):
         with transaction.atomic():
             result = create.using(tenant=7, delay_s=600).enqueue("a")

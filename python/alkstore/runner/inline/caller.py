@@ -87,7 +87,8 @@ class _Mailbox:
         self._requests: SimpleQueue[tuple[Callable[[], Any], Future[Any]] | None] | None = None
 
     def serve(self, start: Callable[[], object], done: Future[None]) -> None:
-        self._requests = requests = SimpleQueue()
+        requests: SimpleQueue[Any] = SimpleQueue()
+        self._requests = requests
         done.add_done_callback(lambda _: requests.put(None))
         try:
             start()

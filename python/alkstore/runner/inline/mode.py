@@ -146,7 +146,8 @@ class _Run:
     def run(self) -> dict[int, JobHandle[Any]]:
         attempts = {}
         self._store_settings(self._jobs.pending)
-        for job, self._generation in self._jobs:
+        for job, generation in self._jobs:
+            self._generation = generation
             if self.caller.is_cancelled or self.lifespan.has_ended_early():
                 job.release()
                 break
