@@ -19,7 +19,7 @@ unexport PYTHONDONTWRITEBYTECODE
 .PHONY: help demo test test-quick test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
 	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
-	torture-pgbouncer torture-app-sqlite torture-app-postgres \
+	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
 	test-newest-python test-oldest-libraries compare sustained instructions
 
 help:
@@ -66,6 +66,7 @@ test-slow:
 	$(MAKE) --no-print-directory test-python TIER=slow
 	$(MAKE) --no-print-directory --output-sync=recurse torture-sqlite torture-postgres
 	$(MAKE) --no-print-directory --output-sync=recurse torture-app-sqlite torture-app-postgres
+	$(MAKE) --no-print-directory --output-sync=recurse torture-django-sqlite torture-django-postgres
 	$(MAKE) --no-print-directory --output-sync=recurse torture-network torture-pgbouncer
 
 # Prints a target's output when it ends, so that it is not mixed with pytest's.
@@ -241,6 +242,10 @@ torture-sqlite torture-postgres: torture-%:
 
 torture-app-sqlite torture-app-postgres: torture-app-%: venv
 	$(PY) -m tests.torture $* --app --minutes 0.5 $(OPTIONS)
+
+# Ends as soon as every fault has been injected and every feature exercised.
+torture-django-sqlite torture-django-postgres: torture-django-%: venv
+	$(PY) -m tests.torture $* --django --minutes 0 $(OPTIONS)
 
 torture-network: venv
 	$(PY) -m tests.torture.network $(OPTIONS)

@@ -1,6 +1,6 @@
 """Run the torture test in 30-second rounds, and audit each round.
 
-    python -m tests.torture sqlite|postgres [--app] [--minutes 1] [--seed TEXT]
+    python -m tests.torture sqlite|postgres [--app | --django] [--minutes 1] [--seed TEXT]
     python -m tests.torture again FOLDER
 
 Every other round adds workers that use the Python binding. If a round has findings, they are
@@ -8,7 +8,7 @@ printed, its journal folder is kept, and the exit status is 1. `again` repeats t
 folder.
 
 With --app, the workload is an App and its workers. It runs as one round, which continues until the
-time is up and every feature has been exercised.
+time is up and every feature has been exercised. --django runs that round with Django tasks.
 """
 
 from __future__ import annotations
@@ -22,11 +22,12 @@ import tempfile
 import time
 from collections import Counter
 from contextlib import ExitStack, nullcontext
+from functools import partial
 from pathlib import Path
 
 from tests.harness.server import Server
 from tests.torture import audit_app
-from tests.torture.app_round import AppRound
+from tests.torture.app_round import AppRound, DjangoRound
 from tests.torture.audit import Report, audit
 from tests.torture.database import set_up
 from tests.torture.journal import read
@@ -67,12 +68,12 @@ def torture(engine: str, minutes: float, seed: str, folder: Path) -> int:
     return len(totals.findings)
 
 
-def torture_app(engine: str, minutes: float, seed: str, folder: Path) -> int:
+def torture_app(kind: type[AppRound], engine: str, minutes: float, seed: str, folder: Path) -> int:
     """Run the App's round, and return the number of findings."""
-    journals = folder / f"{seed}-app"
+    journals = folder / f"{seed}-{kind.api}"
     journals.mkdir()
     with Server(durable=True) if engine == "postgres" else nullcontext() as server:
-        round = AppRound(engine, server.url if server else str(folder / "app.db"), server, journals)
+        round = kind(engine, server.url if server else str(folder / "app.db"), server, journals)
         (journals / "final.json").write_text(json.dumps(round.run(60 * minutes)))
     report = audit_folder(journals)
     for text in report.findings:
@@ -99,7 +100,9 @@ def main() -> int:
         help="the engine to test, or 'again' to repeat an audit",
     )
     parser.add_argument("folder", type=Path, nargs="?", help="the journals to audit again")
-    parser.add_argument("--app", action="store_true", help="run an App and its workers")
+    apis = parser.add_mutually_exclusive_group()
+    apis.add_argument("--app", action="store_true", help="run an App and its workers")
+    apis.add_argument("--django", action="store_true", help="run a Django project and its workers")
     parser.add_argument("--minutes", type=float, default=1, help="how long to run (default: 1)")
     parser.add_argument(
         "--seed", default=f"{random.randrange(10**6)}", help="seed for the workload and faults"
@@ -110,7 +113,8 @@ def main() -> int:
         print(*report.findings, format_stats(report.stats), sep="\n")
         return 1 if report.findings else 0
     folder = Path(tempfile.mkdtemp(prefix="alkstore-torture-"))
-    run = torture_app if options.app else torture
+    kind = DjangoRound if options.django else AppRound
+    run = partial(torture_app, kind) if options.app or options.django else torture
     if run(options.command, options.minutes, options.seed, folder):
         return 1
     shutil.rmtree(folder)

@@ -15,7 +15,7 @@ from tests.model.drivers import JOB_COLUMNS
 from tests.torture import audit_app
 from tests.torture.app_changes import start_logging
 from tests.torture.app_history import token_in
-from tests.torture.app_tasks import DRAINING, ERASED, TICK
+from tests.torture.app_tasks import DECLARED_SCHEDULE, DJANGO_SCHEDULE, DRAINING, ERASED, TICK
 from tests.torture.app_workload import WORKER_ROLES, run_client, run_worker
 from tests.torture.database import Driver, install
 from tests.torture.fault_injector import FaultInjector
@@ -48,6 +48,8 @@ MOVE_WORKERS_CLOCK = """
 
 
 class AppRound(FaultInjector):
+    api = "app"
+
     @property
     def prefix(self) -> str:
         return "alkstore." if self.engine == "postgres" else "alkstore_"
@@ -60,9 +62,9 @@ class AppRound(FaultInjector):
             if self.engine == "postgres":
                 driver.script(MOVE_WORKERS_CLOCK)
         self.run_burst_worker()  # Stores the app's limits and settings before the first job.
-        roles = {"client": Role(partial(run_client, self.engine, self.url, self.folder), 2)}
+        roles = {"client": Role(partial(run_client, self.api, self.engine, self.url, self.folder), 2)}
         for role in WORKER_ROLES:
-            roles[role] = Role(partial(run_worker, role, self.url, self.folder), is_worker=True)
+            roles[role] = Role(partial(run_worker, self.api, role, self.url, self.folder), is_worker=True)
         self.supervisor = Supervisor(self.folder, self.journal, roles)
         try:
             unexercised = self.inject_faults(seconds)
@@ -83,7 +85,7 @@ class AppRound(FaultInjector):
         return self.state() | {"unexercised": unexercised, "survivors": survivors}
 
     def run_burst_worker(self) -> None:
-        arguments = ("burst", self.url, self.folder, "burst")
+        arguments = (self.api, "burst", self.url, self.folder, "burst")
         process = processes.Process(target=run_worker, args=arguments, daemon=True)
         process.start()
         process.join(600)
@@ -182,6 +184,16 @@ class AppRound(FaultInjector):
                 self.query(lambda _: self.jump_clock())
             time.sleep(CHECK_S)
         return False
+
+
+class DjangoRound(AppRound):
+    api = "django"
+
+    def state(self) -> dict[str, Any]:
+        state = super().state()
+        if DJANGO_SCHEDULE in (schedules := state["schedules"]):
+            schedules[DECLARED_SCHEDULE] = schedules.pop(DJANGO_SCHEDULE)
+        return state
 
 
 def end_other_sessions(driver: Driver) -> None:

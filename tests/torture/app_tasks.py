@@ -35,9 +35,13 @@ SHARED_LIMITS = {
     "paced": alkstore.Limit(concurrency=None, rate=8, per_s=1),
 }
 BEHAVIOR_WEIGHTS = {"succeed": 60, "continue": 12, "retry": 12, "fail": 8, "snooze": 4}
+TIMEOUT_S, HANG_S = 1, 60  # The time limit of some calls, and the sleep that it must interrupt.
+MAX_MEMORY_MB = 160
+TASK_OPTIONS: dict[str, Any] = {"visibility_timeout_s": 6, "backoff_base_s": 1}
 DRAINING = "draining"  # Once this file exists, the clients exit and every task succeeds.
 TICK = "tick"  # The periodic task's name, which is also the token of all its jobs.
 DECLARED_SCHEDULE = f"torture:{TICK}"
+DJANGO_SCHEDULE = f"django:{TICK}"  # The audit knows it as DECLARED_SCHEDULE too.
 # By key, the tenant and the timings of each schedule that the clients give that task at run time.
 KEYED_SCHEDULES = {
     "cron": ("x", (Cron("*/15 * * * * *"), Cron("* * * * *", "Asia/Tokyo"))),
@@ -52,6 +56,21 @@ for name, limit in SHARED_LIMITS.items():
     app.limit(name, shared=True, **limit._asdict())
 
 
+class Api:
+    """The calls that differ between an App and Django, which has a subclass."""
+
+    def task(self, name: str, tx: Any = None, **options: Any) -> Any:
+        task: Any = {"sync": sync_task, "async": async_task, TICK: tick}[name]
+        return task.using(tx=tx, **options)
+
+    def job_id(self, enqueued: Any) -> Any:
+        return enqueued
+
+    continue_with: Any = app.continue_with
+    acontinue_with: Any = app.acontinue_with
+    erase_tenant: Any = app.erase_tenant
+
+
 class Plan(NamedTuple):
     """A job to enqueue, in a form that can be journaled."""
 
@@ -60,12 +79,19 @@ class Plan(NamedTuple):
     options: dict[str, Any]  # for using()
     children: list[Plan]
 
-    def task(self, tx: Any = None) -> Any:
-        task = (async_task if self.is_async else sync_task).using(tx=tx, **self.options)
-        return task.after(child.prepare() for child in self.children) if self.children else task
+    @property
+    def queue(self) -> str:
+        return MARK.join(filter(None, (self.options["queue"], self.options.get("tenant"))))
 
-    def prepare(self) -> Any:
-        return self.task().prepare(self.token)
+    def task(self, api: Api, tx: Any = None) -> Any:
+        task = api.task("async" if self.is_async else "sync", tx, **self.options)
+        return task.after(child.prepare(api) for child in self.children) if self.children else task
+
+    def prepare(self, api: Api) -> Any:
+        return self.task(api).prepare(self.token)
+
+    def enqueue(self, api: Api, tx: Any) -> Any:
+        return api.job_id(self.task(api, tx).enqueue(self.token))
 
 
 class Planner:
@@ -81,6 +107,7 @@ class Planner:
             "tenant": self.rng.choice(TENANTS),
             "priority": self.rng.choice((0, 0, 1)),
             "max_attempts": self.rng.choice((1, 3, 3)),
+            "timeout_s": self.rng.choice((None, None, TIMEOUT_S)),
         }
         token = f"{self.actor}-{next(self.numbers)}"
         options = {name: value for name, value in (defaults | options).items() if value is not None}
@@ -109,12 +136,15 @@ class Process:
         self.rng = Random(f"{self.folder.name} {self.journal.actor}")
         self.planner = Planner(self.journal.actor, self.rng)
         self.has_started = False
+        self.is_child = self.worker.startswith("spawn")
+        self.ballast = b""
 
 
 class Run:
     """One run of a task, without the parts that differ between sync and async code."""
 
-    def __init__(self, token: str) -> None:
+    def __init__(self, api: Api, token: str, *, is_async: bool) -> None:
+        self.api = api
         self.process, self.job, self.token = Process.current, current_job(), token
         rng = self.process.rng
         [self.behavior] = rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
@@ -123,8 +153,11 @@ class Run:
         self.setters = [name for name in ("set_progress", "set_result") if rng.random() < 0.4]
         if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
             self.behavior = "continue"
+        chance = 0.05 if is_async else 0.3 * self.process.is_child  # Nothing stops a thread.
+        self.hangs = "timeout_s" in self.job.payload and rng.random() < chance
+        self.grows = self.process.is_child and rng.random() < 0.05
         if (self.process.folder / DRAINING).exists():
-            self.behavior, self.seconds = "succeed", 0
+            self.behavior, self.seconds, self.hangs, self.grows = "succeed", 0, False, False
 
     @contextmanager
     def working(self, children: list[alkstore.Child]) -> Iterator[None]:
@@ -133,6 +166,9 @@ class Run:
             self.process.has_started = True
             print(f"worker {self.process.worker}: processing", file=sys.stderr, flush=True)
         with self.call("run", token=self.token, children=children) as outcome:
+            if self.grows:
+                self.process.ballast = b"x" * (MAX_MEMORY_MB << 20)
+                self.note("grew")
             yield
             outcome["result"] = self.behavior
         match self.behavior:
@@ -150,7 +186,11 @@ class Run:
         plans = [self.process.planner.tree(depth) for depth in depths]
         inherited = self.job.queue.partition(MARK)[2] if self.inherit_tenant else None
         with self.call("continue_with", plans=plans, inherited=inherited) as outcome:
-            yield [plan.prepare() for plan in plans], outcome
+            yield [plan.prepare(self.api) for plan in plans], outcome
+
+    def note(self, name: str) -> None:
+        with self.call(name) as outcome:
+            outcome["result"] = True
 
     def call(self, name: str, **arguments: Any) -> Any:
         return self.process.journal.call(
@@ -165,39 +205,63 @@ def open_journal() -> Iterator[None]:
     yield
 
 
-@app.task(name="sync", queue="open", visibility_timeout_s=6, backoff_base_s=1, keep_result=True)
-def sync_task(token: str) -> int | None:
-    run = Run(token)
+def run_sync(api: Api, token: str) -> int | None:
+    run = Run(api, token, is_async=False)
     with run.working(run.job.children()):
         with run.call("progress") as outcome:
             outcome["result"] = run.job.progress
         for setter in run.setters:
             with run.call(setter) as outcome:
                 outcome["result"] = getattr(run.job, setter)(run.job.attempt)
+        if run.hangs:
+            try:
+                run.note("sync hang")
+                time.sleep(HANG_S)
+                run.note("overran")
+            finally:
+                run.note("cleanup")
         time.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
-            outcome["result"] = app.continue_with(calls, inherit_tenant=run.inherit_tenant)
+            added = api.continue_with(calls, inherit_tenant=run.inherit_tenant)
+            outcome["result"] = [api.job_id(each) for each in added]
     return run.job.attempt if run.behavior == "succeed" else None
 
 
-@app.task(name="async", queue="paced", visibility_timeout_s=6, backoff_base_s=1, keep_result=True)
-async def async_task(token: str) -> int | None:
-    run = Run(token)
+async def run_async(api: Api, token: str) -> int | None:
+    run = Run(api, token, is_async=True)
     with run.working(await run.job.children()):
         with run.call("progress") as outcome:
             outcome["result"] = await run.job.progress
         for setter in run.setters:
             with run.call(setter) as outcome:
                 outcome["result"] = await getattr(run.job, setter)(run.job.attempt)
+        if run.hangs:
+            try:
+                run.note("async hang")
+                await asyncio.sleep(HANG_S)
+                run.note("overran")
+            finally:
+                run.note("cleanup")
         await asyncio.sleep(run.seconds)
     if run.behavior == "continue":
         with run.continuing() as (calls, outcome):
-            outcome["result"] = await app.acontinue_with(calls, inherit_tenant=run.inherit_tenant)
+            added = await api.acontinue_with(calls, inherit_tenant=run.inherit_tenant)
+            outcome["result"] = [api.job_id(each) for each in added]
     return run.job.attempt if run.behavior == "succeed" else None
 
 
-@app.task(name=TICK, queue="slots", schedule="@every 1s", visibility_timeout_s=6, backoff_base_s=1)
+@app.task(name="sync", queue="open", keep_result=True, **TASK_OPTIONS)
+def sync_task(token: str) -> int | None:
+    return run_sync(Api(), token)
+
+
+@app.task(name="async", queue="paced", keep_result=True, **TASK_OPTIONS)
+async def async_task(token: str) -> int | None:
+    return await run_async(Api(), token)
+
+
+@app.task(name=TICK, queue="slots", schedule="@every 1s", **TASK_OPTIONS)
 def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
     """The audit reads the arguments, which identify the call that stored the schedule."""
     sync_task(TICK)

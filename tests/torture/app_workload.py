@@ -19,12 +19,13 @@ from tests.torture.app_tasks import (
     DRAINING,
     ERASED,
     KEYED_SCHEDULES,
+    MAX_MEMORY_MB,
     QUEUES,
     TICK,
+    Api,
     Plan,
     Planner,
     app,
-    tick,
 )
 from tests.torture.base_actor import Actor
 from tests.torture.binding_workload import DRAIN_S, set_up_process
@@ -40,17 +41,25 @@ STEP_WEIGHTS = {
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
 
+WORKER_COMMANDS = {
+    "app": ["alkstore", "worker", "tests.torture.app_tasks:app"],
+    "django": ["django", "alkstore_worker"],
+}
 WORKER_ROLES = ("threads", "loop", "spawn")
-# The options of `alkstore worker`. The role "loop" awaits Worker.arun() instead.
+# The options of `alkstore worker`. An App's role "loop" awaits Worker.arun() instead.
 WORKER_OPTIONS = {
     "threads": ["--concurrency=4"],
-    "spawn": ["--processes=2"],
+    "loop": ["--concurrency=4"],
+    "spawn": ["--processes=2", f"--max-memory-mb={MAX_MEMORY_MB}"],
     "burst": ["--concurrency=4", "--burst", "--no-scheduler"],
 }
 
 
 class Client(Actor):
     """Makes each call on the app's connection, or in a transaction that may roll back."""
+
+    api = Api()
+    declared_schedule = DECLARED_SCHEDULE
 
     def __init__(self, engine: str, url: str, folder: Path, name: str) -> None:
         super().__init__(engine, url, folder, name)
@@ -62,10 +71,13 @@ class Client(Actor):
     def tx(self) -> Any:
         return self.driver.connection if self.journal.transaction else None
 
+    def open_store(self) -> Any:
+        return app.store
+
     def step(self) -> None:
         self.pause(0.1)
         with classify_errors():
-            self.store = app.store  # Opening SQLite inside the transaction could wait for it.
+            self.store = self.open_store()  # Inside the transaction, SQLite could wait for it.
         if self.query(f"SELECT count(*) FROM {JOB_TABLE[self.engine]}")[0][0] >= MAX_LIVE_JOBS:
             return
         names = self.rng.choices(list(STEP_WEIGHTS), list(STEP_WEIGHTS.values()), k=2)
@@ -95,7 +107,7 @@ class Client(Actor):
     def enqueue(self, plan: Plan, action: Callable[[], int | None] | None = None) -> None:
         if self.tx:
             self.mark(plan.token)
-        send = action or (lambda: plan.task(self.tx).enqueue(plan.token))
+        send = action or (lambda: plan.enqueue(self.api, self.tx))
         self.call("enqueue", lambda: [send()], plans=[plan], isolation=self.isolation)
 
     def enqueue_job(self) -> None:
@@ -116,10 +128,10 @@ class Client(Actor):
         child = self.planner.job(queue="slots", unique_key="u", delay_s=1)
 
         def create() -> int:
-            id, child_id = (plan.task(self.tx).enqueue(plan.token) for plan in (parent, child))
+            id, child_id = (plan.enqueue(self.api, self.tx) for plan in (parent, child))
             if child_id is not None:
-                queue = self.store.queue(parent.task().queue)
-                assert queue.add_children(id, child.task().queue, [child_id], tx=self.tx)
+                queue = self.store.queue(parent.queue)
+                assert queue.add_children(id, child.queue, [child_id], tx=self.tx)
             return id
 
         self.enqueue(parent._replace(children=[child]), create)
@@ -137,7 +149,7 @@ class Client(Actor):
 
     def change_schedule(self) -> None:
         key, (tenant, timings) = self.rng.choice(list(KEYED_SCHEDULES.items()))
-        task, name = tick.using(tx=self.tx, queue="open", tenant=tenant), f"{TICK}/{key}"
+        task, name = self.api.task(TICK, self.tx, queue="open", tenant=tenant), f"{TICK}/{key}"
         remove = partial(task.unschedule, key)
         if self.rng.random() < 0.3 and self.on_schedule("unschedule", name, remove):
             return
@@ -150,7 +162,9 @@ class Client(Actor):
         names = [DECLARED_SCHEDULE, *(f"{TICK}/{key}" for key in KEYED_SCHEDULES)]
 
         def change(call: str, name: str) -> bool:
-            return self.on_schedule(call, name, lambda: getattr(self.store, call)(name, tx=self.tx))
+            stored = self.declared_schedule if name == DECLARED_SCHEDULE else name
+            action = partial(getattr(self.store, call), stored, tx=self.tx)
+            return self.on_schedule(call, name, action)
 
         if not sum(change("resume_schedule", name) for name in names):
             change("pause_schedule", self.rng.choice(names))
@@ -220,7 +234,7 @@ class Client(Actor):
                 if not self.driver.erase_tenant(ERASED, self.rng.choice((2, 1000)))[1]:
                     return None
             else:
-                app.erase_tenant(ERASED)
+                self.api.erase_tenant(ERASED)
             queues = tuple(f"{queue}/tenant={ERASED}" for queue in QUEUES)
             selects = (
                 f"SELECT job_id FROM {self.prefix}{view} WHERE queue IN {queues}"
@@ -267,25 +281,36 @@ def prepare_process(url: str, folder: Path, name: str) -> None:
     set_up_process(folder, name)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
     os.environ.update(ALKSTORE_URL=url, TORTURE_FOLDER=str(folder), TORTURE_WORKER=name)
+    os.environ["DJANGO_SETTINGS_MODULE"] = "tests.torture.django_project.settings"
 
 
-def run_client(engine: str, url: str, folder: Path, name: str) -> None:
+def run_client(api: str, engine: str, url: str, folder: Path, name: str) -> None:
     prepare_process(url, folder, name)
-    client = Client(engine, url, folder, name)
+    if api == "django":
+        import django
+
+        django.setup()
+        from tests.torture.django_project.client import DjangoClient
+
+        client: Client = DjangoClient(engine, url, folder, name)
+    else:
+        client = Client(engine, url, folder, name)
     try:
         client.work_while(lambda: not (folder / DRAINING).exists())
     except Exception:
         client.journal.write(crash=traceback.format_exc())
 
 
-def run_worker(role: str, url: str, folder: Path, name: str) -> None:
+def run_worker(api: str, role: str, url: str, folder: Path, name: str) -> None:
     prepare_process(url, folder, name)
     if role == "loop":
         os.environ["PGOPTIONS"] = r"-c default_transaction_isolation=repeatable\ read"
+    if (api, role) == ("app", "loop"):
         stop = StopToken.on_signals(signal.SIGTERM)
         worker = app.worker(concurrency=4, stop=stop, drain_s=DRAIN_S, sweep_s=1, worker_id=name)
         asyncio.run(worker.arun())
     else:
-        command = [sys.executable, "-m", "alkstore", "worker", "tests.torture.app_tasks:app"]
+        command = [sys.executable, "-m", *WORKER_COMMANDS[api]]
         options = [f"--drain-s={DRAIN_S}", "--sweep-s=1", f"--worker-id={name}"]
+        os.dup2(sys.stderr.fileno(), sys.stdout.fileno())
         os.execv(sys.executable, [*command, *options, *WORKER_OPTIONS[role]])

@@ -14,7 +14,7 @@ from typing import Any
 
 from alkstore import Limit
 from tests.model.tenants import base_queue, is_tenant
-from tests.torture import audit_app_batches, audit_app_erasure, audit_app_status, audit_schedules
+from tests.torture import audit_app_batches, audit_app_erasure, audit_app_status, audit_app_stops, audit_schedules
 from tests.torture.app_history import AppHistory, Job, token_in
 from tests.torture.app_tasks import LIMITS, SHARED_LIMITS, TICK
 from tests.torture.app_workload import WORKER_ROLES
@@ -47,12 +47,12 @@ REQUIRED = (
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
     "claims of the last shared slot", *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
-    *audit_app_status.REQUIRED,
+    *audit_app_status.REQUIRED, *audit_app_stops.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
     r"planned |expired|max attempts exceeded|the handler's process was killed by SIGKILL"
-    r"|the claim had expired when"
+    rf"|the claim had expired when|{audit_app_stops.TIMED_OUT}"
     r"|(alkstore\.[\w.]*)?(Busy|Unavailable)\b"
 )
 
@@ -304,4 +304,5 @@ CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
     *audit_app_batches.CHECKS, audit_app_erasure.check_erasures, *audit_app_status.CHECKS,
+    *audit_app_stops.CHECKS,
 )  # fmt: skip

@@ -51,6 +51,9 @@ class Actor(ABC):
     @abstractmethod
     def step(self) -> None: ...
 
+    def connect(self) -> Driver:
+        return open_driver(self.url, self.engine)
+
     def work(self, until: float) -> None:
         self.work_while(lambda: time.time() < until)
 
@@ -58,7 +61,7 @@ class Actor(ABC):
         while condition():
             try:
                 if self.driver is None:
-                    self.driver = open_driver(self.url, self.engine)
+                    self.driver = self.connect()
                 self.step()
             except Aborted:
                 pass

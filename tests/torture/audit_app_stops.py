@@ -1,0 +1,61 @@
+"""The App round's checks of time limits, the cleanup of stopped tasks, and the memory limit."""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import Counter
+from collections.abc import Iterator
+
+from tests.torture.app_history import AppHistory, Job, token_in
+
+REQUIRED = ("sync cleanups", "async cleanups", "processes that grew")
+TIMED_OUT = r".*timed out after"
+
+
+def check_time_limits(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """A job has the time limit of its own call, which stops that job and no other."""
+    for job in history.jobs.values():
+        for claim in job.logged("claimed"):
+            request = history.requests.get(token_in(claim.payload))
+            wanted = request.options.get("timeout_s") if request else None
+            if (stored := json.loads(claim.payload or "{}").get("timeout_s")) != wanted:
+                yield f"{job} has the time limit {stored} instead of {wanted}"
+            if wanted is None and claim.attempt in timed_out(job):
+                yield f"{job} timed out without a time limit"
+        if job.named("overran"):
+            yield f"{job} was not stopped at its time limit"
+
+
+def check_cleanups(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """A task that timed out runs its `finally` block, unless a fault kills its process first."""
+    killed = {call.arguments["process"] for call in history.named("kill_child")}
+    for job in history.jobs.values():
+        cleaned = {call.arguments["attempt"] for call in job.named("cleanup")}
+        for kind in ("sync", "async"):
+            for hang in job.named(f"{kind} hang"):
+                if (attempt := hang.arguments["attempt"]) not in timed_out(job):
+                    continue
+                if attempt in cleaned:
+                    stats[f"{kind} cleanups"] += 1
+                # A worker may record a coroutine's timeout, and be killed before the cleanup.
+                elif kind == "sync" and hang.actor not in killed:
+                    yield f"attempt {attempt} of {job} timed out without cleaning up"
+
+
+def check_memory(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """A child process that has grown past the limit starts no further task."""
+    grown = set()
+    for call in history.named("grew", "run"):
+        if call.name == "grew":
+            stats["processes that grew"] += 1
+            grown.add(call.actor)
+        elif call.actor in grown:
+            yield f"{call.actor} started job {call.arguments['id']} above the memory limit"
+
+
+def timed_out(job: Job) -> set[int]:
+    return {record.attempt for record in job.records if re.match(TIMED_OUT, record.error or "")}
+
+
+CHECKS = (check_time_limits, check_cleanups, check_memory)

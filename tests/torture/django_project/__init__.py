@@ -1,0 +1,1 @@
+"""The workload of the App round as a Django project."""

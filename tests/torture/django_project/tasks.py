@@ -1,0 +1,49 @@
+"""The tasks and the hook of app_tasks, declared with Django's API."""
+
+from __future__ import annotations
+
+from importlib import import_module
+from typing import Any
+
+import django
+
+from alkstore.django import store
+from alkstore.django.tasks import acontinue_with, continue_with, on_dead, task_options
+from tests.torture.app_tasks import DECLARED_SCHEDULE, TASK_OPTIONS, TICK, Api, report, run_async, run_sync
+
+task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+
+
+class DjangoApi(Api):
+    def task(self, name: str, tx: Any = None, **options: Any) -> Any:
+        """Ignore `tx`, because the task must find Django's transaction by itself."""
+        declared = {"sync": sync_task, "async": async_task, TICK: tick}[name]
+        return declared.using(queue_name=options.pop("queue"), **options)
+
+    def job_id(self, enqueued: Any) -> int | None:
+        return int(enqueued.id) if enqueued.id else None
+
+    continue_with = staticmethod(continue_with)
+    acontinue_with = staticmethod(acontinue_with)
+    erase_tenant = store.erase_tenant
+
+
+@task_options(name="sync", **TASK_OPTIONS)
+@task(queue_name="open")
+def sync_task(token: str) -> int | None:
+    return run_sync(DjangoApi(), token)
+
+
+@task_options(name="async", **TASK_OPTIONS)
+@task(queue_name="paced")
+async def async_task(token: str) -> int | None:
+    return await run_async(DjangoApi(), token)
+
+
+@task_options(name=TICK, schedule="@every 1s", **TASK_OPTIONS)
+@task(queue_name="slots")
+def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
+    run_sync(DjangoApi(), TICK)
+
+
+on_dead(report)
