@@ -23,16 +23,19 @@ from typing import (
 )
 from uuid import UUID
 
-from ..calls.arguments import Duration, at_least, public_name, seconds, short_repr, sized_name
+from ..calls.arguments import Duration, at_least, public_name, seconds, sized_name
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
 from ..runner.attempts import current_job
+from ..runner.batches import Tree
 from ..runner.calendars import Cron, Daily, validate_schedule
+from ..runner.continuation import Continuation
 from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..runner.declarations import (
     QUEUE_ARGUMENTS,
     PeriodicTask,
+    check_keep_result,
     check_periodic_call,
     describe_limited,
     exception_classes,
@@ -41,14 +44,13 @@ from ..runner.declarations import (
     limit_name,
     queue_limit,
 )
+from ..runner.middleware import Middleware, lifespan_function, validate_middleware
 from ..runner.settings import QueueSettings
 from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from .arguments import Parameters, ReturnValue
-from .batches import PreparedCall, Tree
-from .continuation import Continuation
+from .batches import PreparedCall
 from .database import Database
-from .middleware import Middleware, lifespan_function, validate_middleware
 from .task import Definition, SyncOrAsyncTx, Task, queue_finder
 
 # A producer does not load the worker, so the methods that need it import it when they are called.
@@ -95,6 +97,9 @@ class App:
             as `lambda: settings.database_url`. None reads `ALKSTORE_URL` at first use.
         name: Identifies the app's schedules among those of other apps in the same database. The
             default is the name of the module that creates the app.
+        inline: Run each task before its `enqueue()` returns, without a worker. See `App.inline`.
+        inline_raises: In inline mode, `enqueue()` raises the exception of a task's last attempt.
+            With False, the exception is only logged and stored.
     """
 
     def __init__(
@@ -106,6 +111,8 @@ class App:
         synchronous: str = "full",
         schema: str = "alkstore",
         pool_size: int = 10,
+        inline: bool = False,
+        inline_raises: bool = True,
     ) -> None:
         module = _module_of(_caller())
         self.name = import_name(module) if name is None else sized_name("name", name)
@@ -127,6 +134,8 @@ class App:
         self._middleware: list[Middleware] = []
         self._lifespan: Any = None
         self._modules = [module]  # those that a child process must import to get the same app
+        self._inline_raises = _boolean("inline_raises", inline_raises)
+        self.inline = self._is_declared_inline = inline
 
     def __repr__(self) -> str:
         return f"<alkstore.tasks.App {self.name!r}>"
@@ -135,6 +144,30 @@ class App:
     def store(self) -> Store:
         """The app's `Store`, which is opened at first use."""
         return self._database.store()
+
+    @property
+    def inline(self) -> bool:
+        """Whether each task runs before its `enqueue()` returns. Tests can set this attribute.
+
+        Delays and backoff are skipped, and time limits do not apply. Older jobs do not run.
+        """
+        return self._database.inline is not None
+
+    @inline.setter
+    def inline(self, value: bool) -> None:
+        if not _boolean("inline", value):
+            self._database.inline = None
+        elif not self.inline:
+            from ..runner.inline import Inline, Tasks
+
+            def describe() -> Tasks:
+                return Tasks(self._router(), self._served(None), self._settings, self._lifespan)
+
+            self._database.inline = Inline(self._database, describe, self._inline_raises)
+
+    @inline.deleter
+    def inline(self) -> None:  # mock.patch.object() deletes the attribute to restore it
+        self.inline = self._is_declared_inline
 
     def close(self) -> None:
         """Close the app's connections. If you use the app again, it reconnects."""
@@ -420,23 +453,20 @@ class App:
         parameters = Parameters(name, function, local_names)
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
-        if not isinstance(keep_result := options.get("keep_result"), bool | None):
-            raise InvalidOption(
-                f"invalid_option: keep_result must be True or False, not {short_repr(keep_result)}"
-            )
+        keep_result = check_keep_result(options.get("keep_result"))
         declared = job_options(options)
         queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(
-            name,
             function,
             parameters,
-            timeout_s,
-            self._database,
-            self._middleware,
-            queue_finder(queue_options),
-            self._limits,
-            self.name,
-            queue_options,
+            name=name,
+            timeout_s=timeout_s,
+            database=self._database,
+            middleware=self._middleware,
+            find_queue=queue_finder(queue_options),
+            limits=self._limits,
+            app_name=self.name,
+            queue_options=queue_options,
             retry_on=exception_classes(options.get("retry_on")),
             app_queues=self._queues,
             result=ReturnValue(parameters) if keep_result else None,
@@ -560,6 +590,12 @@ def _import_app(
     if not is_postgres(target):
         database.store()  # resolves a relative path before a task can change the directory
     return app
+
+
+def _boolean(name: str, value: object) -> bool:
+    if not isinstance(value, bool):
+        raise InvalidOption(f"invalid_option: {name} must be True or False, not {short_repr(value)}")
+    return value
 
 
 def _caller() -> FrameType:
