@@ -23,6 +23,7 @@ from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_of
 from ..runner.keyed_schedules import TaskSchedule, check_no_delay
 from ..runner.producer import PreparedCall
 from . import results, store, waiting
+from .backport import RefusesOldDecorator
 from .framework import Task, TaskResult
 from .producer import DjangoProducer, DjangoTree, StoringBackend, options_of, require_alkstore
 
@@ -39,8 +40,8 @@ class DjangoOptions(TypedDict, total=False):
     backend: str | None
 
 
-@dataclass(frozen=True, kw_only=True)
-class AlkstoreTask(Task, Generic[P, R]):
+@dataclass(frozen=True, kw_only=True, eq=False)  # only Django's own fields are compared
+class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     """A Django task with the options of an alkstore job.
 
     `@task` returns one if its backend is alkstore's, and `task_options()` always does. The methods
@@ -80,7 +81,7 @@ class AlkstoreTask(Task, Generic[P, R]):
     retry_on: tuple[type[BaseException], ...] | None = None
     """The option from `task_options()`."""
     # The arguments of using(), which override the options of enqueue_batch().
-    _changes: Mapping[str, Any] = field(default_factory=dict, compare=False, repr=False)
+    _changes: Mapping[str, Any] = field(default_factory=dict, repr=False)
 
     def __post_init__(self) -> None:
         Task.__post_init__(self)
@@ -296,8 +297,8 @@ def _only_for_methods(change: Callable[..., None]) -> Any:
 
 
 # Allows mock.patch("shop.tasks.welcome.enqueue"). A frozen dataclass cannot define these itself.
-AlkstoreTask.__setattr__ = _only_for_methods(object.__setattr__)
-AlkstoreTask.__delattr__ = _only_for_methods(object.__delattr__)
+AlkstoreTask.__setattr__ = _only_for_methods(object.__setattr__)  # type: ignore[method-assign]
+AlkstoreTask.__delattr__ = _only_for_methods(object.__delattr__)  # type: ignore[method-assign]
 
 
 class Batch(BaseBatch[P]):
