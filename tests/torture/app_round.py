@@ -62,9 +62,13 @@ class AppRound(FaultInjector):
             if self.engine == "postgres":
                 driver.script(MOVE_WORKERS_CLOCK)
         self.run_burst_worker()  # Stores the app's limits and settings before the first job.
-        roles = {"client": Role(partial(run_client, self.api, self.engine, self.url, self.folder), 2)}
+        roles = {
+            "client": Role(partial(run_client, self.api, self.engine, self.url, self.folder), 2)
+        }
         for role in WORKER_ROLES:
-            roles[role] = Role(partial(run_worker, self.api, role, self.url, self.folder), is_worker=True)
+            roles[role] = Role(
+                partial(run_worker, self.api, role, self.url, self.folder), is_worker=True
+            )
         self.supervisor = Supervisor(self.folder, self.journal, roles)
         try:
             unexercised = self.inject_faults(seconds)

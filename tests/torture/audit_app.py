@@ -14,7 +14,13 @@ from typing import Any
 
 from alkstore import Limit
 from tests.model.tenants import base_queue, is_tenant
-from tests.torture import audit_app_batches, audit_app_erasure, audit_app_status, audit_app_stops, audit_schedules
+from tests.torture import (
+    audit_app_batches,
+    audit_app_erasure,
+    audit_app_status,
+    audit_app_stops,
+    audit_schedules,
+)
 from tests.torture.app_history import AppHistory, Job, token_in
 from tests.torture.app_tasks import LIMITS, SHARED_LIMITS, TICK
 from tests.torture.app_workload import WORKER_ROLES

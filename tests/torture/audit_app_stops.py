@@ -10,7 +10,7 @@ from collections.abc import Iterator
 from tests.torture.app_history import AppHistory, Job, token_in
 
 REQUIRED = ("sync cleanups", "async cleanups", "processes that grew")
-TIMED_OUT = r".*timed out after"
+TIMED_OUT = r"(TimeoutError: )?the handler took longer than"
 
 
 def check_time_limits(history: AppHistory, stats: Counter[str]) -> Iterator[str]:

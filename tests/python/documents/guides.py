@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import re
 import shlex
+import shutil
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
+from importlib.util import find_spec
 from pathlib import Path
 from threading import Barrier
 from types import ModuleType
@@ -72,6 +74,18 @@ def loaded(text: str, target: str) -> Iterator[ModuleType]:
                     value.close()
                 elif isinstance(value, Engine):
                     value.dispose()
+
+
+def django_project(text: str, folder: Path) -> None:
+    """Copy examples/django, and add each block to the file that it names, or to session.py."""
+    ignored = shutil.ignore_patterns("tasks.py", "tests.py", "*.db*", "__pycache__")
+    shutil.copytree(DOCS.parent / "examples/django", folder, ignore=ignored, dirs_exist_ok=True)
+    (folder / "shop/urls.py").write_text("urlpatterns = []")
+    framework = "django.tasks" if find_spec("django.tasks") else "django_tasks"
+    for block in blocks(text, "python"):
+        named = re.match(r"# (\S+\.py)\n", block)
+        with (folder / (named[1] if named else "session.py")).open("a") as file:
+            file.write(block.replace("from django.tasks", f"from {framework}"))
 
 
 def at_once(function: Callable[..., Any], calls: Iterable[tuple[Any, ...]]) -> list[Any]:

@@ -1,12 +1,14 @@
-"""The examples of docs/guides/django.md match the code that tests/python/django runs."""
+"""The examples of docs/guides/django.md match tested code, and the other Django guides run."""
 
 from __future__ import annotations
 
 import ast
 import re
+from pathlib import Path
 from textwrap import indent
 
-from tests.python.documents.test_readme import BLOCK, ROOT
+from tests.python.documents.guides import django_project, read
+from tests.python.documents.test_readme import BLOCK, ROOT, run_with_log
 
 PAGE = (ROOT / "docs/guides/django.md").read_text(encoding="utf-8")
 
@@ -25,8 +27,36 @@ def test_every_python_block_appears_in_tested_code_with_its_imports() -> None:
     run = ("examples/django/**/*.py", "tests/python/django/*.py")
     files = [file.read_text(encoding="utf-8") for where in run for file in ROOT.glob(where)]
     blocks = [text for kind, text in BLOCK.findall(PAGE) if kind == "python"]
-    assert len(blocks) == 10
+    assert len(blocks) == 9
     for block in blocks:
         body = re.sub(r"\A(from .*\n|\n)*", "", block)
         found = [file for file in files if body in file or indent(body, " " * 8) in file]
         assert any(imports(block) <= imports(file) for file in found), block
+
+
+LANGUAGE = """
+```python
+# shop/tasks.py
+@task
+def language():
+    from django.utils.translation import get_language
+    from .hooks import state
+    return [get_language(), state.client.is_closed]
+```
+```python
+from django.core.management import call_command
+from django.utils import translation
+from shop.tasks import language
+with translation.override("de"):
+    result = language.enqueue()
+call_command("alkstore_worker", "--burst")
+print(language.get_result(result.id).return_value)
+```
+"""
+
+
+def test_the_examples_of_results_and_middleware_run(tmp_path: Path) -> None:
+    pages = read("guides/django-results", "python") + read("guides/django-middleware", "python")
+    django_project(pages + LANGUAGE, tmp_path)
+    commands = "python manage.py migrate; python manage.py shell -c 'import session'"
+    assert "['de', False]" in run_with_log(f"unset PGDATABASE; {commands}", tmp_path)

@@ -12,6 +12,7 @@ import pytest
 
 import alkstore
 from tests.model.history import Record
+from tests.torture import audit_app_stops
 from tests.torture.app_changes import Change, mark, start_logging
 from tests.torture.app_history import AppHistory
 from tests.torture.app_tasks import DECLARED_SCHEDULE, TICK, Plan
@@ -583,3 +584,22 @@ def test_runs_are_compared_with_the_changes_of_their_schedule(steps: str, findin
     history = AppHistory([], {**script.final, "schedules": {DECLARED_SCHEDULE: False}})
     findings = list(check_schedules(history, Counter()))
     assert [finding in each for each in findings] == ([True] if finding else [])
+
+
+def test_faults_of_time_limits_cleanup_and_the_memory_limit_are_found() -> None:
+    script = Script()
+    script.enqueue("a", timeout_s=1)
+    script.enqueue("b")
+    script.claim(1, 2)
+    for name in ("grew", "sync hang", "overran"):
+        script.call(name, id=2, attempt=1)
+    script.record(2, "retry", "TimeoutError: the handler took longer than 1 s")
+    script.run(1)
+    history = AppHistory(script.calls, script.final)
+    assert [text for check in audit_app_stops.CHECKS for text in check(history, Counter())] == [
+        "job 1 (a) has the time limit None instead of 1",
+        "job 2 (b) timed out without a time limit",
+        "job 2 (b) was not stopped at its time limit",
+        "attempt 1 of job 2 (b) timed out without cleaning up",
+        "loop1.7 started job 1 above the memory limit",
+    ]

@@ -9,7 +9,15 @@ import django
 
 from alkstore.django import store
 from alkstore.django.tasks import acontinue_with, continue_with, on_dead, task_options
-from tests.torture.app_tasks import DECLARED_SCHEDULE, TASK_OPTIONS, TICK, Api, report, run_async, run_sync
+from tests.torture.app_tasks import (
+    DECLARED_SCHEDULE,
+    TASK_OPTIONS,
+    TICK,
+    Api,
+    report,
+    run_async,
+    run_sync,
+)
 
 task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
 
