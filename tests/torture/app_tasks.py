@@ -153,7 +153,7 @@ class Run:
         self.setters = [name for name in ("set_progress", "set_result") if rng.random() < 0.4]
         if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
             self.behavior = "continue"
-        chance = 0.05 if is_async else 0.3 * self.process.is_child  # Nothing stops a thread.
+        chance = 0.05 if is_async else 0.6 * self.process.is_child  # Nothing stops a thread.
         self.hangs = "timeout_s" in self.job.payload and rng.random() < chance
         self.grows = self.process.is_child and rng.random() < 0.05
         if (self.process.folder / DRAINING).exists():

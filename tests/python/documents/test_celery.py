@@ -82,6 +82,8 @@ def test_the_django_project_passes_its_tests_and_has_the_calls_in_the_table(tmp_
 def test_the_names_and_keyword_arguments_in_the_table_exist(code: str) -> None:
     name = code.partition("(")[0]
     owner, _, attribute = name.partition(".")
+    if attribute in getattr(NAMES[owner], "__dataclass_fields__", ()):
+        return
     function = getattr(NAMES[owner], attribute) if attribute else NAMES[owner]
     if "=" not in code:
         return
