@@ -62,7 +62,7 @@ class Inline:
         outer = self._outer()
         if not jobs or (outer and outer.postpones(jobs)):
             return {}
-        caller, store = Caller(outer and outer.caller, None), self._database.store(tx)
+        caller, store = Caller(outer.caller if outer else None, None), self._database.store(tx)
         raises = self._raises if raises is None else raises
         return copy_context().run(self._run, store, jobs, tx, caller, raises)
 
@@ -71,7 +71,7 @@ class Inline:
         outer = self._outer()
         if not jobs or (outer and outer.postpones(jobs)):
             return
-        caller = Caller(outer and outer.caller, asyncio.get_running_loop())
+        caller = Caller(outer.caller if outer else None, asyncio.get_running_loop())
         store = (await self._database.async_store(tx))._sync_store
         with DedicatedThread() as thread:
             context = copy_context()
