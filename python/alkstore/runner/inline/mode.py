@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable, Iterable, Sequence
-from contextlib import ExitStack, nullcontext, suppress
+from contextlib import ExitStack, suppress
 from contextvars import ContextVar, copy_context
 from threading import Lock
 from typing import Any, NamedTuple, TypeAlias
@@ -146,7 +146,8 @@ class _Run:
     def run(self) -> dict[int, JobHandle[Any]]:
         attempts = {}
         self._store_settings(self._jobs.pending)
-        for job, self._generation in self._jobs:
+        for job, generation in self._jobs:
+            self._generation = generation
             if self.caller.is_cancelled or self.lifespan.has_ended_early():
                 job.release()
                 break
@@ -199,7 +200,12 @@ class _Run:
             is_retried = job._settled_by == "retry"
             may_be_dead = job._settled_by in ("retry", "fail")
         hook = self._tasks.settings.hook
-        if may_be_dead and hook and not is_notice(job) and (queue := hook.notice_queue_of(job.queue)):
+        if (
+            may_be_dead
+            and hook
+            and not is_notice(job)
+            and (queue := hook.notice_queue_of(job.queue))
+        ):
             self._jobs.add(queue, -job.id, self._generation)
         return is_retried
 
