@@ -34,12 +34,10 @@ def check_cleanups(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         cleaned = {call.arguments["attempt"] for call in job.named("cleanup")}
         for kind in ("sync", "async"):
             for hang in job.named(f"{kind} hang"):
-                if (attempt := hang.arguments["attempt"]) not in timed_out(job):
-                    continue
-                if attempt in cleaned:
+                if (attempt := hang.arguments["attempt"]) in cleaned:
                     stats[f"{kind} cleanups"] += 1
                 # A worker may record a coroutine's timeout, and be killed before the cleanup.
-                elif kind == "sync" and hang.actor not in killed:
+                elif kind == "sync" and attempt in timed_out(job) and hang.actor not in killed:
                     yield f"attempt {attempt} of {job} timed out without cleaning up"
 
 
