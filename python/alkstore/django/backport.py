@@ -6,6 +6,7 @@ import re
 import sys
 from typing import Self
 
+import django
 from django.core.exceptions import ImproperlyConfigured
 
 UPGRADE = "pip install --upgrade 'django-tasks>=0.12'"
@@ -26,7 +27,7 @@ class RefusesOldDecorator:
     """A base class that explains why `@task` of django-tasks 0.9 or earlier fails on Django 6."""
 
     def __new__(cls, **fields: object) -> Self:
-        if "enqueue_on_commit" in fields:
+        if "enqueue_on_commit" in fields and django.VERSION >= (6,):
             refuse_outdated()
         return super().__new__(cls)
 

@@ -10,7 +10,7 @@ from contextlib import contextmanager, suppress
 from dataclasses import fields
 from datetime import datetime
 from traceback import format_exception
-from typing import Any
+from typing import Any, TypeVar, cast
 
 from django.conf import settings
 from django.utils import timezone, translation
@@ -45,6 +45,8 @@ from .middleware import run_inside
 from .return_values import ReturnValue
 from .signals import send_finished, send_started
 
+T = TypeVar("T")
+
 
 def find_task(job: JobHandle[Any]) -> Any:
     """Return the task as enqueued. Raises Fail if malformed, and Snooze or Retry if unknown."""
@@ -71,14 +73,18 @@ def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
     }
     if job.payload.get("backend") in list(task_backends):
         enqueued["backend"] = job.payload["backend"]
+    known = ("tenant", "serial_key") if enqueued["serial_key"] else ("tenant",)
     # using() would validate the copy. A stored job must run even if its queue has left QUEUES, or
     # if it was enqueued from SQL with a priority outside Django's range.
-    task = object.__new__(type(declared))
-    for field in fields(task):
-        object.__setattr__(
-            task, field.name, enqueued.get(field.name, getattr(declared, field.name))
-        )
-    return task
+    return copy_task(declared, **enqueued, _known=known)
+
+
+def copy_task(task: T, **changes: Any) -> T:
+    """Return a copy without validating it. Fields that its class does not have are ignored."""
+    copy: T = object.__new__(type(task))
+    for field in fields(cast(Any, task)):
+        object.__setattr__(copy, field.name, changes.get(field.name, getattr(task, field.name)))
+    return copy
 
 
 def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
@@ -191,7 +197,7 @@ def new_result(
     task: Any, backend: str, args: Sequence[Any], kwargs: Mapping[str, Any]
 ) -> TaskResult:
     return TaskResult(
-        task=task,
+        task=task._for_result() if hasattr(task, "_for_result") else task,
         id="",
         status=TaskResultStatus.READY,
         enqueued_at=None,

@@ -18,8 +18,8 @@ try:
     from django.tasks.signals import task_started as task_started
     from django.utils.json import normalize_json as normalize_json
 except ImportError:
-    import_module("django_tasks")
-    refuse_outdated()
+    if not hasattr(import_module("django_tasks"), "task_backends"):  # before 0.9
+        refuse_outdated()
 
     from django_tasks import TaskContext as TaskContext
     from django_tasks import TaskResult as TaskResult

@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping
-from dataclasses import FrozenInstanceError, dataclass, field, replace
+from dataclasses import FrozenInstanceError, dataclass, field, fields, replace
 from datetime import datetime, timedelta
 from functools import partial
+from operator import attrgetter
 from typing import Any, Generic, ParamSpec, Self, TypedDict, TypeVar, Unpack
 from uuid import UUID
 
@@ -24,11 +25,15 @@ from ..runner.keyed_schedules import TaskSchedule, check_no_delay
 from ..runner.producer import PreparedCall
 from . import results, store, waiting
 from .backport import RefusesOldDecorator
+from .execution import copy_task
 from .framework import Task, TaskResult
 from .producer import DjangoProducer, DjangoTree, StoringBackend, options_of, require_alkstore
 
 P = ParamSpec("P")
 R = TypeVar("R")
+
+# Equal tasks always agree in these fields. The task of a result may differ in the others.
+_identity = attrgetter("func", "backend", "queue_name", "priority", "takes_context")
 
 
 class DjangoOptions(TypedDict, total=False):
@@ -40,7 +45,7 @@ class DjangoOptions(TypedDict, total=False):
     backend: str | None
 
 
-@dataclass(frozen=True, kw_only=True, eq=False)  # only Django's own fields are compared
+@dataclass(frozen=True, kw_only=True, eq=False)
 class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     """A Django task with the options of an alkstore job.
 
@@ -48,19 +53,17 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     work like those of `alkstore.tasks.Task`, in Django's current transaction. A `job_id` is an
     integer or the `id` of a `TaskResult`. With another backend, `after()` and the methods that read
     or cancel jobs raise `NotImplementedError`.
+
+    Tasks with different options are unequal. The `task` of a `TaskResult` also equals the declared
+    task, unless `using()` changed its priority, queue or backend.
     """
 
-    stored_name: str | None = None
-    """The `name` from `task_options()`."""
-    keep_result: bool | None = None
-    """The option from `task_options()`."""
+    # Add new fields at the end: django-tasks pickles their values by position.
     tenant: str | int | UUID | None = None
     """The option from `using()`."""
     unique_key: str | None = None
     """The option from `using()`."""
     serial_key: str | None = None
-    """The option from `using()`."""
-    delay_s: Duration | None = None
     """The option from `using()`."""
     debounce_s: Duration | None = None
     """The option from `using()`."""
@@ -80,8 +83,16 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     """The option from `task_options()`."""
     retry_on: tuple[type[BaseException], ...] | None = None
     """The option from `task_options()`."""
+    stored_name: str | None = None
+    """The `name` from `task_options()`."""
+    keep_result: bool | None = None
+    """The option from `task_options()`."""
+    delay_s: Duration | None = None
+    """The option from `using()`."""
     # The arguments of using(), which override the options of enqueue_batch().
-    _changes: Mapping[str, Any] = field(default_factory=dict, repr=False)
+    _changes: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
+    # For the task of a TaskResult, the options of its call that are known. A job stores only some.
+    _known: tuple[str, ...] | None = field(default=None, repr=False, compare=False)
 
     def __post_init__(self) -> None:
         Task.__post_init__(self)
@@ -91,6 +102,32 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
             object.__setattr__(self, "tenant", split_tenant(self._queue_name())[1])
         if self.timeout_s is not None:
             seconds("timeout_s", self.timeout_s)
+
+    def __eq__(self, other: Any) -> bool:
+        if type(other) is not type(self):
+            return NotImplemented
+        names = [each.name for each in fields(self) if each.compare]
+        if self._known or other._known:
+            for task in (self, other):
+                names = [name for name in names if name in (task._known or task._changes)]
+        return _identity(self) == _identity(other) and all(
+            getattr(self, name) == getattr(other, name) for name in names
+        )
+
+    def __hash__(self) -> int:
+        return hash(_identity(self))
+
+    def __setstate__(self, state: list[Any]) -> None:
+        """A pickle from an earlier release lacks the last fields."""
+        names = (each.name for each in fields(self))
+        object.__setattr__(self, "_changes", {})
+        for name, value in zip(names, state, strict=False):
+            object.__setattr__(self, name, value)
+
+    def _for_result(self) -> Self:
+        if self._known is not None or not self._changes:
+            return self
+        return copy_task(self, _known=tuple(each.name for each in fields(self)))
 
     def using(
         self,
@@ -134,9 +171,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
             "timeout_s": timeout_s,
         }
         task: Self = Task.using(self, **changes)
-        return replace(
-            task, **given(options), _changes={**self._changes, **given({**options, **changes})}
-        )
+        changed = {**self._changes, **given({**options, **changes})}
+        return replace(task, **given(options), _changes=changed, _known=None)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
         return Task.enqueue(self._for_backend(), *args, **kwargs)

@@ -5,8 +5,9 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields, replace
 from functools import partial
-from typing import Any, ParamSpec, Protocol, TypeVar, overload
+from typing import Any, ParamSpec, Protocol, Self, TypeVar, overload
 
+import django
 from asgiref.sync import async_to_sync, sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 
@@ -33,6 +34,7 @@ from ..runner.middleware import TaskContext
 from ..runner.producer import PreparedCall
 from ..runner.settings import QueueSettings
 from . import immediate, results
+from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
 from .execution import execute, execute_hook, find_task
 from .framework import Task, TaskResult, is_task, task_backends
@@ -219,6 +221,11 @@ class AlkstoreBackend(StoringBackend):
     task_class = AlkstoreTask
     supports_defer = supports_async_task = supports_priority = True
     supports_get_result = property(results.supports_get_result)
+
+    def __new__(cls, *args: Any, **kwargs: Any) -> Self:
+        if django.VERSION < (6,):  # with django-tasks 0.11, __init__() is never reached
+            refuse_outdated()
+        return super().__new__(cls)
 
     def enqueue(self, task: Any, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         self.validate_task(task)

@@ -8,6 +8,8 @@ import os
 import sys
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
+from copy import deepcopy
+from dataclasses import fields
 from datetime import timedelta
 from types import SimpleNamespace
 from unittest import skipUnless
@@ -26,6 +28,7 @@ import alkstore
 from alkstore import Fail, InvalidOption, InvalidPayload, Retry, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
+from alkstore.django.framework import Task, task_finished
 from alkstore.django.tasks import current_job, task_options
 from alkstore.django.testing import run_tasks
 
@@ -368,3 +371,37 @@ class Workers(TransactionTestCase):
                     self.work()
             assert [*map(outcome, results)] == [("SUCCESSFUL", 1, [])] * 3, results
             assert results[0].return_value == [2, None if is_sqlite else 2]
+
+
+class Equality(TestCase):
+    def test_tasks_with_different_options_are_unequal(self):
+        for name in ("tenant", "unique_key", "serial_key", "max_attempts", "expires_s", "delay_s"):
+            one, two = ({name: n} for n in ("12" if name.endswith("key") else (1, 2)))
+            assert len({echo, echo.using(**one), echo.using(**one), echo.using(**two)}) == 3
+            assert echo.using(**one).enqueue().task != echo.using(**two)
+
+    def test_task_of_a_result_equals_the_declared_and_the_enqueued_task(self):
+        changed = echo.using(tenant=1, unique_key="a", serial_key="b", max_attempts=7, timeout_s=9)
+        result = changed.enqueue()
+        seen = [result.task, echo.get_result(result.id).task]
+
+        def receive(task_result, **_):
+            seen.append(task_result.task)
+
+        task_finished.connect(receive)
+        self.addCleanup(task_finished.disconnect, receive)
+        run_tasks()
+        assert (seen[2].tenant, seen[2].max_attempts) == ("1", 7)
+        other = echo.get_result(echo.using(tenant=2, delay_s=60).enqueue().id).task
+        assert other == echo
+        for each in (*seen, deepcopy(seen[2]), echo.get_result(result.id).task):
+            assert each in {echo}
+            assert changed in {each}
+            assert each not in (secret, other, echo.using(tenant=2), echo.using(priority=1))
+            assert each.using(tenant=2) != echo
+
+    def test_pickled_state_of_release_0_12_keeps_its_options(self):
+        loaded = object.__new__(type(echo))
+        own = [getattr(echo, each.name) for each in fields(Task)]
+        loaded.__setstate__([*own, "1", "a", None, None, None, None, 7, *[None] * 5])
+        assert loaded.using() == echo.using(tenant=1, unique_key="a", max_attempts=7)

@@ -136,7 +136,10 @@ def test_an_old_django_tasks_is_refused() -> None:
         )
         django.setup()
         print(checks.run_checks(tags=["alkstore"]))
-        import alkstore.django.tasks"""
+        import alkstore.django.tasks
+        print("other backends can use task_options")
+        django_tasks.task_backends["default"].check()"""
     done = subprocess.run([sys.executable, "-c", program], capture_output=True, text=True)
     assert "alkstore.E012" in done.stdout
+    assert "other backends can use task_options" in done.stdout
     assert "requires django-tasks 0.12 or later, but 0.9.0 is installed" in done.stderr
