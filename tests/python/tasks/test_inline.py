@@ -13,8 +13,10 @@ import psycopg
 import pytest
 
 from alkstore import Fail, InvalidOption, Snooze
+from alkstore.runner.direct import claim_ignoring_limits
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued, use_database
+from tests.python.helpers.clock import Clock
 
 
 @pytest.fixture
@@ -93,6 +95,21 @@ def test_older_and_blocked_jobs_stay_in_the_queue(app, ran, note, caplog):
     assert (ran, app.inline) == (["new"], False)
     assert caplog.text.count("did not run inline") == 2
     assert drain(app) == 3
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_an_older_job_survives_a_slow_pass_over_the_backlog(app, note, installed_target):
+    clock, queue = Clock(installed_target), app.store.queue("default")
+    old = app.store.queue("default", max_attempts=1, visibility_timeout_s=5).enqueue({})
+
+    def claim_slowly(*args):
+        clock.advance(10)
+        return claim_ignoring_limits(*args)
+
+    with mock.patch("alkstore.runner.inline.jobs.claim_ignoring_limits", claim_slowly):
+        note.enqueue("new")
+    job = queue.get_job(old)
+    assert (job.state, job.attempts - job.released) == ("pending", 0)
 
 
 def test_tasks_enqueue_other_tasks(app, ran, note):

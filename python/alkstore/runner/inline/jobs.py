@@ -19,6 +19,7 @@ Pending: TypeAlias = dict[str, dict[int, int]]
 
 _WORKER_ID = "inline"
 _LEASE_S = 86_400  # there are no heartbeats
+_PASS_S = 300  # the claim on an older job that is being passed over
 _WAIT_S, _POLL_S = 30.0, 0.01  # for a job that another caller holds up
 
 # Keeps threads from passing over each other's jobs at the same time. The wait is limited, because
@@ -95,6 +96,7 @@ class OwnJobs:
                     self._family.held[job.id] = job
                 else:
                     undo.callback(job.release)
+                    job.heartbeat(_PASS_S)  # an expired claim would use an attempt
         return None
 
     def _remaining(self) -> list[JobRecord]:
