@@ -356,6 +356,7 @@ class Workers(TransactionTestCase):
         assert outcome(crashed) == ("FAILED", 1, [ChildProcessError])
         for result, attempts in (lapsed, 1), (expired, 0):
             while not fresh(result).is_finished:
+                assert claim() is None  # the last attempt may have lapsed after the worker's exit
                 store.queue(result.task.queue_name).sweep_expired()
                 with suppress(TimeoutError):
                     result.task.wait(result.id, timeout_s=0.1)
