@@ -295,10 +295,11 @@ marked AS MATERIALIZED (
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.
+-- That part must not read `marked`: SQLite expands every reference again, also in each ALTER TABLE ... RENAME of any table.
 shown AS (
-  SELECT *, CAST(substr(subject, 1, tenant_at - 1) AS TEXT) AS shown_subject FROM marked WHERE tenant_at
+  SELECT *, CAST(iif(tenant_at, substr(subject, 1, tenant_at - 1), subject) AS TEXT) AS shown_subject FROM marked
   UNION ALL
-  SELECT *, subject FROM marked WHERE NOT tenant_at
+  SELECT NULL, NULL, stream, NULL, NULL, NULL, NULL, stream FROM alkstore_consumers WHERE false
 )
 SELECT
   severity, finding, shown_subject,
