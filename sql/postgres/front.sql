@@ -489,7 +489,8 @@ BEGIN
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'), ('batches', 'jobs'),
-      ('queue_settings', 'queue_stats'), ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
+      ('queue_settings', 'queue_stats'), ('task_activity', '{activity}'), ('task_stats', '{activity}'), ('backlog_history', '{activity}'),
+      ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
       ('shared_limits', 'claim'), ('shared_limits', 'outbox_claim'), ('shared_limits', 'queue_stats'), ('shared_limits', 'limits'),
       ('live_job_details', 'jobs'), ('dead_job_details', 'jobs'), ('dead_job_details', 'dead_jobs'),
       ('finished_job_details', CASE WHEN 'job_history' = ANY (known) THEN 'job_history' ELSE 'jobs' END),
@@ -511,7 +512,7 @@ BEGIN
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
       ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'), ('set_shared_limit', '{set_limit}'),
       ('set_progress', '{heartbeat}'), ('set_result', '{ack,ack_batch}'), ('get_status', '{get_job,jobs}'), ('get_child_results', '{get_job,jobs}'),
-      ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
+      ('check_in_tasks', '{check_in}'), ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has

@@ -145,6 +145,8 @@ SET LOCAL client_min_messages = warning;
 
 -- Worker check-ins and activity
 \ir ops/tables.sql
+\ir ops/check_in_tasks.sql
+\ir ops/backlog_history.sql
 \ir ops/check_in.sql
 \ir ops/check_out.sql
 
@@ -176,6 +178,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/consumers.sql
 \ir ops/workers.sql
 \ir ops/activity.sql
+\ir ops/task_stats.sql
 \ir ops/held_queues.sql
 \ir ops/doctor/server.sql
 \ir ops/doctor/rights.sql

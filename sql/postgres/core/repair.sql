@@ -18,6 +18,8 @@ BEGIN
     SELECT p.relation, p.change FROM (VALUES
       ('_activity', '_pkey', 'ADD PRIMARY KEY (worker_id, minute, queue)'),
       ('_attempt', '_pkey', 'ADD PRIMARY KEY (job_id, attempt)'),
+      ('_backlog_sample', '_pkey', 'ADD PRIMARY KEY (queue, sampled_at)'),
+      ('_task_activity', '_pkey', 'ADD PRIMARY KEY (queue, task, period_s, started_at)'),
       ('_batch', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_batch_tally', '_pkey', 'ADD PRIMARY KEY (parent_id, first_id)'),
       ('_child', '_pkey', 'ADD PRIMARY KEY (job_id)'),

@@ -48,7 +48,9 @@ BEGIN
     (11, '_child', 'SHARE'),
     (12, '_batch', 'SHARE'),
     (13, '_ended_batch', 'SHARE'),
-    (14, '_status', 'SHARE')
+    (14, '_status', 'SHARE'),
+    (15, '_task_activity', 'SHARE'),
+    (16, '_backlog_sample', 'SHARE')
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');

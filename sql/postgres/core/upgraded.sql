@@ -158,7 +158,15 @@ BEGIN
       ('{0,14,0}', 'SELECT ON', '_batch', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_batch_tally', '{_job}'),
       ('{0,14,0}', 'SELECT ON', '_deletion_scan', '{_job}'),
-      ('{0,14,0}', 'SELECT ON', '_ended_batch', '{_job}')
+      ('{0,14,0}', 'SELECT ON', '_ended_batch', '{_job}'),
+      ('{0,15,0}', 'EXECUTE ON FUNCTION', 'check_in_tasks', '{check_in}'),
+      ('{0,15,0}', 'SELECT ON', 'task_activity', '{activity}'),
+      ('{0,15,0}', 'SELECT ON', 'task_stats', '{activity}'),
+      ('{0,15,0}', 'SELECT ON', 'backlog_history', '{activity}'),
+      ('{0,15,0}', 'EXECUTE ON FUNCTION', '_summarize_durations', '{activity}'),
+      ('{0,15,0}', 'EXECUTE ON FUNCTION', '_now', '{activity}'),
+      ('{0,15,0}', 'SELECT ON', '_task_activity', '{_job}'),
+      ('{0,15,0}', 'SELECT ON', '_backlog_sample', '{_job}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since
   LOOP

@@ -1,6 +1,7 @@
 -- check_in records that a worker is alive, and adds its recent outcomes to the statistics. Claims and acks do not depend on it.
 --
--- Changes: upserts the worker's row of _activity for this minute and queue, and merges old rows into totals.
+-- Changes: upserts the worker's row of _activity for this minute and queue, and merges old rows into totals. It also merges old
+--   task statistics (check_in_tasks.sql) and samples the backlog (backlog_history.sql), neither of which waits for a lock.
 -- Locks: the worker's own row, waiting for a concurrent change. To merge, it then tries an advisory lock without waiting, locks
 --   the old rows (skipping locked ones), and upserts the rows of totals.
 
@@ -45,6 +46,7 @@ BEGIN
   THEN
     RETURN;
   END IF;
+  PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
     SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
     WHERE (a.worker_id > '' AND a.minute <= last_over)
@@ -99,7 +101,7 @@ BEGIN
     seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy,
     done = a.done + excluded.done, retried = a.retried + excluded.retried, failed = a.failed + excluded.failed,
     waited = alkstore._add_histograms(a.waited, excluded.waited), took = alkstore._add_histograms(a.took, excluded.took);
-  PERFORM alkstore._sum_up_activity(moment);
+  PERFORM alkstore._sum_up_activity(moment), alkstore._sample_backlog(alkstore._base_queue(queue), moment);
 END $$;
 COMMENT ON FUNCTION alkstore.check_in(text, text, bigint, bigint, bigint, bigint, bigint, bigint[], bigint[]) IS
 'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the

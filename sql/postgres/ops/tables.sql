@@ -19,3 +19,32 @@ CREATE TABLE IF NOT EXISTS alkstore._activity (
   took      bigint[] NOT NULL,
   PRIMARY KEY (worker_id, minute, queue)
 );
+
+-- The attempts of each task and period (ops/check_in_tasks.sql). Each attempt is counted in exactly one row.
+CREATE TABLE IF NOT EXISTS alkstore._task_activity (
+  queue      text COLLATE "C" NOT NULL,  -- a base queue
+  task       text COLLATE "C" NOT NULL,
+  period_s   bigint NOT NULL,            -- 300, 3600 or 21600; 0 in the total of all older periods
+  started_at timestamptz NOT NULL,       -- the Unix epoch in the total
+  done       bigint NOT NULL,
+  retried    bigint NOT NULL,
+  failed     bigint NOT NULL,
+  took_ms    numeric NOT NULL,           -- numeric, so that one absurd report cannot make later ones overflow
+  waited_ms  numeric NOT NULL,
+  took       jsonb NOT NULL,             -- {"rounded milliseconds": count}
+  waited     jsonb NOT NULL,
+  PRIMARY KEY (queue, task, period_s, started_at)
+);
+
+-- The number of ready jobs of each base queue, every five minutes (ops/backlog_history.sql).
+CREATE TABLE IF NOT EXISTS alkstore._backlog_sample (
+  queue      text COLLATE "C" NOT NULL,
+  sampled_at timestamptz NOT NULL,
+  ready      bigint NOT NULL,
+  capped     boolean NOT NULL,
+  PRIMARY KEY (queue, sampled_at)
+);
+
+-- These find old rows. Their conditions are always true, and keep lookups by queue from choosing them while the tables are small.
+CREATE INDEX IF NOT EXISTS _task_activity_age ON alkstore._task_activity (period_s, started_at) WHERE length(queue) >= 0;
+CREATE INDEX IF NOT EXISTS _backlog_sample_age ON alkstore._backlog_sample (sampled_at) WHERE ready >= 0;

@@ -195,6 +195,7 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("unsubscribe", stream, "consumer") is True
     call("notify", "every channel", payload)
     call("check_in", "worker", queue, 1, took=[0, 1])
+    call("check_in_tasks", queue, '[{"task": "t", "done": 1, "took": {"5": 1}}]')
     assert call("check_out", "worker") is True
 
     assert call.made == call.public()

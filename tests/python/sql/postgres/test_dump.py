@@ -67,6 +67,7 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("trim_stream", "s")
         call("set_limit", "q", concurrency=5, rate=1000)
         call("check_in", "worker", "q", 8, done=3, took=[0, 1, 2])
+        call("check_in_tasks", "q", '[{"task": "t", "done": 1}]')
         yield connection
 
 
@@ -102,6 +103,8 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "streams",
             "consumers",
             "activity",
+            "task_activity",
+            "backlog_history",
             "limits",
             "limit_usage",
             "job_history",

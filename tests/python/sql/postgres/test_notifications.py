@@ -179,6 +179,7 @@ CALLS = [
     ("trim_stream('s')", []),
     ("unsubscribe('s', 'c')", []),
     ("notify('c', '1')", []),
+    ("""check_in_tasks('q', '[{"task": "t", "done": 1}]')""", []),
     ("check_in('w', 'q', 1)", []),
     ("check_out('w')", []),
     ("payload_limit()", []),

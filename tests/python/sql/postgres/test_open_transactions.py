@@ -90,6 +90,7 @@ CALLS = [
     "trim_stream('s', 1000000)",
     "notify('n', '0')",
     "check_in('w', 'q', 1)",
+    """check_in_tasks('q', '[{"task": "t", "done": 1}]')""",
     "check_out('w')",
     "set_payload_limit(100000000)",
     "set_notify_default('always')",

@@ -169,6 +169,9 @@ WORK = """
     SELECT * FROM alkstore.streams; SELECT * FROM alkstore.consumers;
     SELECT alkstore.last_offset('s'), alkstore.trim_stream('s'), alkstore.unsubscribe('s', 'c');
     SELECT alkstore.check_in('w', 'q', 1, took => '{1}'), alkstore.check_in('w', 'q', 1, took => '{0,1}');
+    SELECT alkstore.check_in_tasks('q', '[{"task": "t", "done": 1}]');
+    SELECT * FROM alkstore.task_activity; SELECT * FROM alkstore.task_stats;
+    SELECT * FROM alkstore.backlog_history;
     SELECT * FROM alkstore.workers; SELECT * FROM alkstore.activity; SELECT * FROM alkstore.doctor;
     SELECT alkstore.check_out('w');
     SELECT alkstore.version()
