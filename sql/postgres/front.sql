@@ -489,7 +489,7 @@ BEGIN
     SELECT format('GRANT SELECT ON alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('_held_queues', 'queue_stats'), ('_jobs_by_error', 'dead_jobs'), ('job_history', 'jobs'), ('child_jobs', 'jobs'), ('batches', 'jobs'),
-      ('queue_settings', 'queue_stats'), ('task_activity', '{activity}'), ('task_stats', '{activity}'), ('backlog_history', '{activity}'),
+      ('queue_settings', 'queue_stats'), ('task_activity', 'activity'), ('task_stats', 'activity'), ('backlog_history', 'activity'),
       ('queue_totals', 'queue_stats'), ('tenant_stats', 'queue_stats'), ('schedule_status', 'schedules'),
       ('shared_limits', 'claim'), ('shared_limits', 'outbox_claim'), ('shared_limits', 'queue_stats'), ('shared_limits', 'limits'),
       ('live_job_details', 'jobs'), ('dead_job_details', 'jobs'), ('dead_job_details', 'dead_jobs'),

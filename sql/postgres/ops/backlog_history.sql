@@ -8,13 +8,13 @@
 -- delayed jobs cost one index entry for each tenant. Returns NULL if _job is locked.
 CREATE OR REPLACE FUNCTION alkstore._count_backlog(base text, moment timestamptz, OUT jobs bigint, OUT capped boolean)
 LANGUAGE plpgsql VOLATILE
-SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET jit = off SET lock_timeout = '1ms'
+SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   first text := base || '/tenant=';
   bound text := base || '/tenant>';
 BEGIN
-  SET LOCAL lock_timeout = '1ms';  -- repeated, so that Citus sends it to the node
+  SET LOCAL lock_timeout = '1ms';
   WITH RECURSIVE tenant (name) AS (
     (SELECT j.queue FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound ORDER BY j.queue LIMIT 1)
     UNION ALL
@@ -34,6 +34,8 @@ BEGIN
       SELECT j.due_at, j.claim_expires_at, j.expires_at FROM alkstore._job j
       WHERE NOT j.ready AND j.queue = t.name AND j.due_at <= moment OFFSET 0) d ON true
     LIMIT 250000) e;
+  -- Rolling back restores lock_timeout, also on a Citus node, and releases the table lock. The results are kept.
+  RAISE lock_not_available;
 EXCEPTION WHEN lock_not_available THEN
   RETURN;
 END $$;

@@ -15,7 +15,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore._sum_durations(histograms jsonb[]) RETURNS jsonb
-LANGUAGE plpgsql STABLE
+LANGUAGE plpgsql IMMUTABLE
 AS $$
 BEGIN
   RETURN (
@@ -38,7 +38,7 @@ END $$;
 
 -- Checks the histogram `name` of an entry and its optional sum. Returns the rounded histogram, and the sum.
 CREATE OR REPLACE FUNCTION alkstore._check_durations(entry jsonb, name text, OUT histogram jsonb, OUT total_ms numeric)
-LANGUAGE plpgsql STABLE
+LANGUAGE plpgsql IMMUTABLE
 AS $$
 DECLARE
   given jsonb := coalesce(nullif(entry -> name, 'null'), '{}');
@@ -168,15 +168,15 @@ DECLARE
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports alkstore._task_activity[] := ARRAY(
     SELECT r FROM alkstore._check_tasks(format('%s', tasks)) r ORDER BY r.task);
-  moment timestamptz := alkstore._now();
+  moment timestamptz;
   part alkstore._task_activity;
   parts alkstore._task_activity[];
   names text[];  -- the queue's task names, which are read only if a report has a new one
 BEGIN
-  PERFORM alkstore._merge_task_activity(moment);
   -- Without this lock, concurrent calls could each take the last free place for a name.
   PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._task_activity ' || base, 0));
   moment := alkstore._now();
+  PERFORM alkstore._merge_task_activity(moment);
   FOREACH part IN ARRAY reports LOOP
     IF part.task <> '(other)' AND NOT EXISTS (SELECT FROM alkstore._task_activity a WHERE a.queue = base AND a.task = part.task) THEN
       names := coalesce(names, ARRAY(

@@ -24,6 +24,7 @@ from tests.python.sql.postgres.test_upgrade import (
     CLAIM_CALLS,
     LIMIT_VIEWS,
     assert_a_claim_of_0_10_0_is_recorded,
+    assert_a_reader_of_activity_sees_tasks,
     assert_a_role_of_0_9_0_can_keep_calendars,
     assert_roles_of_0_8_1_gain_the_new_calls,
     assert_roles_of_0_11_0_can_serve_tenants,
@@ -466,6 +467,21 @@ def test_roles_on_a_router_of_0_11_0_can_serve_tenants(
         front.make(empty_pg_url, [shard])
 
     assert_roles_of_0_11_0_can_serve_tenants(empty_pg_url, upgrade)
+    databases.drop(name)
+
+
+def test_a_reader_of_activity_sees_tasks_after_an_upgrade(
+    databases: Databases, empty_pg_url: str
+) -> None:
+    name = databases.create()
+    shard = databases.url(name)
+    install_router("0.14.0", empty_pg_url, shard)
+
+    def upgrade() -> None:
+        alkstore.install(shard)
+        front.make(empty_pg_url, [shard])
+
+    assert_a_reader_of_activity_sees_tasks(empty_pg_url, upgrade)
     databases.drop(name)
 
 

@@ -444,3 +444,15 @@ def test_a_viewer_reads_the_details_of_a_tenants_jobs(site, operator):
             f"SELECT * FROM alkstore.{kind}_job_details WHERE queue = 'details'", "viewer"
         )
         assert [row[2:4] for row in rows] == [("acme", "send")]
+
+
+def test_check_ins_record_tasks_and_the_backlog(site):
+    site.sql("SELECT alkstore.enqueue('trend', '1'), alkstore.enqueue('trend/tenant=a', '2')")
+    site.sql("SELECT alkstore.enqueue('trend/tenant=b', '3', delay_s => 1000)")
+    site.sql("""
+        SELECT alkstore.check_in('w', 'trend', 1),
+          alkstore.check_in_tasks('trend', '[{"task": "t", "done": 1, "took": {"5": 1}}]')""")
+    assert site.sql("""
+        SELECT ready, took_p95_ms
+        FROM alkstore.backlog_history JOIN alkstore.task_stats USING (queue)
+        WHERE queue = 'trend' AND span = 'day'""") == [(2, 5)]

@@ -236,6 +236,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result"},
     "FUNCTION alkstore.cancel": {"cancel_batch"},
     "FUNCTION alkstore.set_limit": {"set_shared_limit"},
+    "FUNCTION alkstore.check_in": {"check_in_tasks"},
     "FUNCTION alkstore.discard": set(),
     "FUNCTION alkstore.heartbeat": {"set_progress"},
     "FUNCTION alkstore.enqueue": set(),
@@ -415,6 +416,20 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
 def test_roles_of_0_8_1_gain_only_the_calls_that_replace_theirs(empty_pg_url: str) -> None:
     install_release("0.8.1", empty_pg_url)
     assert_roles_of_0_8_1_gain_the_new_calls(empty_pg_url, lambda: by_one_file(empty_pg_url))
+
+
+def assert_a_reader_of_activity_sees_tasks(url: str, upgrade: Callable[[], object]) -> None:
+    with Roles(url) as roles:
+        reader = create_role(roles, "TABLE alkstore.activity")
+        upgrade()
+        with psycopg.connect(reader) as connection:
+            for view in ("task_activity", "task_stats", "backlog_history"):
+                assert connection.execute(f"SELECT * FROM alkstore.{view}").fetchall() == []
+
+
+def test_a_reader_of_activity_of_0_14_0_sees_tasks(empty_pg_url: str) -> None:
+    install_release("0.14.0", empty_pg_url)
+    assert_a_reader_of_activity_sees_tasks(empty_pg_url, lambda: alkstore.install(empty_pg_url))
 
 
 def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], object]) -> None:

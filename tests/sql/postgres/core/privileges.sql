@@ -70,7 +70,7 @@ SELECT is(
     set_schedule,trigger_run,trigger_schedule,unschedule,version}',
   '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
 SELECT is(
-  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_task_name,get_batch,get_child_results,get_history,get_job,get_status,version}',
+  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_summarize_durations,_task_name,get_batch,get_child_results,get_history,get_job,get_status,version}',
   '[viewer] a viewer can look up a job and the version, and nothing else; what is private is for the views');
 SELECT is(
   pg_temp.calls('operator'),
