@@ -52,6 +52,10 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "payloads": ("'[]'", "'[1, {\"a\": 2}]'"),
     "job_payload": ("'{\"a\": 1}'", "'null'", "NULL"),
     **dict.fromkeys(("progress", "result"), ("'{\"a\": 1}'", "'null'", "NULL")),
+    "tasks": (
+        "'[]'", """'[{"task": null, "done": 1}, {"task": "", "failed": 2147483647}]'""",
+        """'[{"task": "é", "took": {"999999999999999": 2147483647}, "waited_ms": 0}]'""",
+    ),
     "catch_up": ("'all'", "'latest'", "'merge'"),
     "job_id": ("1", "2", "2", "2", "3", "4", "5", "6", "7", "8", "9", "10", "10", "11", "13"),
     "attempt": ("1", "1", "2"),
@@ -199,6 +203,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "renew_lock": ("name", "owner", "ttl_s"),
     "release_lock": ("name", "owner"),
     "check_in": ("worker_id", "queue", "handlers", *COUNTS),
+    "check_in_tasks": ("queue", "tasks"),
     "check_out": ("worker_id",),
 }
 OUTBOX_OPTIONS = (*OPTIONS[:5], *OPTIONS[-2:])
@@ -385,7 +390,7 @@ class PostgresFuzzer(Fuzzer):
             if re.search(rf"alkstore\.({STEPPED_CALLS})\(", statement):
                 had_effect = rows != [(0, True)]
             # These calls can change something without returning a row.
-            had_effect |= bool(re.search(r"alkstore\.(check_in|find_claims)\(", statement))
+            had_effect |= bool(re.search(r"alkstore\.(check_in\w*|find_claims)\(", statement))
             after, invalid = self.inspect()
         except psycopg.Error as error:
             connection.execute("ROLLBACK")
@@ -413,6 +418,8 @@ class PostgresFuzzer(Fuzzer):
             "_planned_run",
             "_lock",
             "_activity",
+            "_task_activity",
+            "_backlog_sample",
         ]
         rows = (f"SELECT '{table}' || t::text FROM alkstore.{table} t" for table in tables)
         return {text for (text,) in self.driver.run(" UNION ALL ".join(rows))}
@@ -487,6 +494,8 @@ class SqliteFuzzer(Fuzzer):
             "lock",
             "worker",
             "activity",
+            "task_activity",
+            "backlog_sample",
         ]
         return {
             table + repr(row)

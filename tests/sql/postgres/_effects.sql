@@ -11,7 +11,8 @@ BEGIN
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
     alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
     alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt,
-    alkstore._child, alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status RESTART IDENTITY;
+    alkstore._child, alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status, alkstore._task_activity,
+    alkstore._backlog_sample RESTART IDENTITY;
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 
@@ -82,6 +83,10 @@ AS $$
     (SELECT (c.ctid, c.*)::text FROM alkstore._consumer c ORDER BY c.stream, c.name)
     UNION ALL
     (SELECT (a.ctid, a.*)::text FROM alkstore._activity a ORDER BY a.worker_id, a.minute, a.queue)
+    UNION ALL
+    (SELECT (a.ctid, a.*)::text FROM alkstore._task_activity a ORDER BY a.ctid)
+    UNION ALL
+    (SELECT (a.ctid, a.*)::text FROM alkstore._backlog_sample a ORDER BY a.ctid)
     UNION ALL
     (SELECT (s.ctid, s.*)::text FROM alkstore._setting s ORDER BY s.name))
 $$;
