@@ -86,7 +86,7 @@ BEGIN
           _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_limit, _successor, _sum_durations,
           _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children,
           _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
-          _write_receipt, ack, ack_batch, acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in,
+          _with_key, _write_receipt, ack, ack_batch, acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in,
           check_in_tasks, check_out, claim, claim_with_capacity, discard, enqueue, enqueue_batch, erase_tenant, extend_calendar,
           fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent, get_status,
           grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,

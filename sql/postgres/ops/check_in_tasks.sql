@@ -61,12 +61,11 @@ END $$;
 
 -- Checks the argument of check_in_tasks, and returns a row for each entry.
 CREATE OR REPLACE FUNCTION alkstore._check_tasks(tasks text) RETURNS SETOF alkstore._task_activity
-LANGUAGE plpgsql STABLE
+LANGUAGE plpgsql IMMUTABLE
 AS $$
 DECLARE
   entries jsonb;
   entry jsonb;
-  report alkstore._task_activity;
   problem text := 'For example: [{"task": "send", "done": 1}]';
 BEGIN
   BEGIN
@@ -86,15 +85,21 @@ BEGIN
       RAISE EXCEPTION 'invalid_option: each entry of tasks needs a task, which is a string or null'
         USING ERRCODE = 'AK003', HINT = 'Use null for jobs without a task name.';
     END IF;
-    report.task := left(coalesce(entry ->> 'task', ''), 200);
-    report.done := alkstore._check_count('done', coalesce(nullif(entry -> 'done', 'null'), '0'), 2147483647);
-    report.retried := alkstore._check_count('retried', coalesce(nullif(entry -> 'retried', 'null'), '0'), 2147483647);
-    report.failed := alkstore._check_count('failed', coalesce(nullif(entry -> 'failed', 'null'), '0'), 2147483647);
-    SELECT d.histogram, d.total_ms INTO report.took, report.took_ms FROM alkstore._check_durations(entry, 'took') d;
-    SELECT d.histogram, d.total_ms INTO report.waited, report.waited_ms FROM alkstore._check_durations(entry, 'waited') d;
-    RETURN NEXT report;
+    RETURN QUERY
+    SELECT NULL::text, left(coalesce(entry ->> 'task', ''), 200), NULL::bigint, NULL::timestamptz,
+      alkstore._check_count('done', coalesce(nullif(entry -> 'done', 'null'), '0'), 2147483647),
+      alkstore._check_count('retried', coalesce(nullif(entry -> 'retried', 'null'), '0'), 2147483647),
+      alkstore._check_count('failed', coalesce(nullif(entry -> 'failed', 'null'), '0'), 2147483647),
+      t.total_ms, w.total_ms, t.histogram, w.histogram
+    FROM alkstore._check_durations(entry, 'took') t, alkstore._check_durations(entry, 'waited') w;
   END LOOP;
 END $$;
+
+-- Returns the counts of a row under another key.
+CREATE OR REPLACE FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamptz)
+RETURNS alkstore._task_activity
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT queue, task, period_s, started_at, a.done, a.retried, a.failed, a.took_ms, a.waited_ms, a.took, a.waited $$;
 
 -- Adds each part to the row with its key.
 CREATE OR REPLACE FUNCTION alkstore._add_task_activity(parts alkstore._task_activity[]) RETURNS void
@@ -136,9 +141,10 @@ BEGIN
         ORDER BY o.started_at LIMIT 500 FOR UPDATE SKIP LOCKED))
       RETURNING a.*
     LOOP
-      part.period_s := CASE WHEN part.started_at < oldest THEN 0::bigint WHEN part.started_at < day_ago THEN 21600 ELSE 3600 END;
-      part.started_at := CASE part.period_s WHEN 0 THEN 'epoch' ELSE date_bin(part.period_s * interval '1 second', part.started_at, 'epoch') END;
-      parts := parts || part;
+      parts := parts || CASE
+        WHEN part.started_at < oldest THEN alkstore._with_key(part, part.queue, part.task, 0, 'epoch')
+        WHEN part.started_at < day_ago THEN alkstore._with_key(part, part.queue, part.task, 21600, date_bin('6 hours', part.started_at, 'epoch'))
+        ELSE alkstore._with_key(part, part.queue, part.task, 3600, date_bin('1 hour', part.started_at, 'epoch')) END;
     END LOOP;
   END LOOP;
   IF parts IS NULL THEN
@@ -153,8 +159,7 @@ BEGIN
       AND NOT EXISTS (SELECT FROM alkstore._task_activity d WHERE d.queue = part.queue AND d.task = part.task AND d.period_s > 0)
     RETURNING a.* INTO part;
     IF FOUND THEN
-      part.task := '(other)';
-      PERFORM alkstore._add_task_activity(ARRAY[part]);
+      PERFORM alkstore._add_task_activity(ARRAY[alkstore._with_key(part, part.queue, '(other)', 0, 'epoch')]);
     END IF;
   END LOOP;
 END $$;
@@ -171,6 +176,7 @@ DECLARE
   moment timestamptz;
   part alkstore._task_activity;
   parts alkstore._task_activity[];
+  name text;
   names text[];  -- the queue's task names, which are read only if a report has a new one
 BEGIN
   -- Without this lock, concurrent calls could each take the last free place for a name.
@@ -178,6 +184,7 @@ BEGIN
   moment := alkstore._now();
   PERFORM alkstore._merge_task_activity(moment);
   FOREACH part IN ARRAY reports LOOP
+    name := part.task;
     IF part.task <> '(other)' AND NOT EXISTS (SELECT FROM alkstore._task_activity a WHERE a.queue = base AND a.task = part.task) THEN
       names := coalesce(names, ARRAY(
         WITH RECURSIVE known (task) AS (
@@ -190,14 +197,11 @@ BEGIN
         IF cardinality(names) < 200 THEN
           names := names || part.task;
         ELSE
-          part.task := '(other)';
+          name := '(other)';
         END IF;
       END IF;
     END IF;
-    part.queue := base;
-    part.period_s := 300::bigint;
-    part.started_at := date_bin('5 minutes', moment, 'epoch');
-    parts := parts || part;
+    parts := parts || alkstore._with_key(part, base, name, 300, date_bin('5 minutes', moment, 'epoch'));
   END LOOP;
   PERFORM alkstore._add_task_activity(parts);
 END $$;

@@ -61,6 +61,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         "_now",
         "_rights",
         "_doctor_jobs",
+        "_summarize_durations",
         "_task_name",
         *("get_batch", "get_job", "get_history", "get_status", "get_child_results"),
     }

@@ -214,6 +214,7 @@ TENANT_VIEWS = {"queue_totals", "tenant_stats"}
 # Every role that can read the schedules view gets these.
 SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
 DETAIL_VIEWS = {"live_job_details", "dead_job_details", "finished_job_details"}
+TREND_VIEWS = {"task_activity", "task_stats", "backlog_history"}
 STATUS_CALLS = {"get_status", "get_child_results"}
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
@@ -332,6 +333,9 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
     views |= DETAIL_VIEWS | STATUS_CALLS | {"_task_name", "batches", "get_batch", "shared_limits"}
+    tables |= {"_task_activity", "_backlog_sample"}
+    if "activity" in before:
+        views |= TREND_VIEWS | {"_summarize_durations", "_now"}
     clock = {"_now"} if [int(part) for part in version.split(".")] < [0, 10] else set()
     assert rights(old, backup) == before | tables | views | TENANT_VIEWS | clock
 
@@ -378,8 +382,8 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     }
     viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
     viewer |= TENANT_VIEWS | DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
-    worker |= STATUS_CALLS | {"set_progress", "set_result"}
-    viewer |= STATUS_CALLS | {"get_history"}
+    worker |= STATUS_CALLS | {"set_progress", "set_result", "check_in_tasks"}
+    viewer |= TREND_VIEWS | STATUS_CALLS | {"get_history"}
     producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
     operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
     operator |= {"set_shared_limit", "erase_tenant", "purge_history"}
@@ -399,8 +403,8 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
         upgrade()
         changed = {key: rights(roles.owner, role) ^ before[key] for key, role in urls.items()}
         if roles.owner.execute("SELECT to_regnamespace('alkstore_front')").fetchone() == (None,):
-            for kind in ("viewer", "operator"):  # A router's views do not call this function.
-                expected[kind].add("_task_name")
+            for kind in ("viewer", "operator"):  # A router's views do not call these functions.
+                expected[kind] |= {"_task_name", "_summarize_durations"}
         assert changed == expected | GAINED_BY_HAND
 
         roles.owner.execute("SELECT alkstore.enqueue('q', '1'), alkstore.outbox_enqueue('o', '2')")
@@ -419,11 +423,11 @@ def test_roles_of_0_8_1_gain_only_the_calls_that_replace_theirs(empty_pg_url: st
 
 
 def assert_a_reader_of_activity_sees_tasks(url: str, upgrade: Callable[[], object]) -> None:
-    with Roles(url) as roles:
+    with closing(Roles(url)) as roles:
         reader = create_role(roles, "TABLE alkstore.activity")
         upgrade()
         with psycopg.connect(reader) as connection:
-            for view in ("task_activity", "task_stats", "backlog_history"):
+            for view in TREND_VIEWS:
                 assert connection.execute(f"SELECT * FROM alkstore.{view}").fetchall() == []
 
 
