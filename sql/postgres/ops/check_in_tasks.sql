@@ -91,7 +91,7 @@ BEGIN
       alkstore._check_count('retried', coalesce(nullif(entry -> 'retried', 'null'), '0'), 2147483647),
       alkstore._check_count('failed', coalesce(nullif(entry -> 'failed', 'null'), '0'), 2147483647),
       t.total_ms, w.total_ms, t.histogram, w.histogram
-    FROM alkstore._check_durations(entry, 'took') t, alkstore._check_durations(entry, 'waited') w;
+    FROM LATERAL alkstore._check_durations(entry, 'took') t, alkstore._check_durations(entry, 'waited') w;
   END LOOP;
 END $$;
 

@@ -66,6 +66,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         *("get_batch", "get_job", "get_history", "get_status", "get_child_results"),
     }
     assert can["operator"] == (public - OWNER_ONLY) | {
+        "_summarize_durations",
         "_now",
         "_rights",
         "_doctor_jobs",

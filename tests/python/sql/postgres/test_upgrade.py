@@ -332,7 +332,9 @@ def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, versi
     views = (
         ORDER_VIEWS | LIMIT_VIEWS | SCHEDULE_VIEWS | {"_held_queues", "job_history", "child_jobs"}
     )
-    views |= DETAIL_VIEWS | STATUS_CALLS | {"_task_name", "batches", "get_batch", "shared_limits"}
+    if "batches" not in before:
+        views |= DETAIL_VIEWS | STATUS_CALLS
+        views |= {"_task_name", "batches", "get_batch", "shared_limits"}
     tables |= {"_task_activity", "_backlog_sample"}
     if "activity" in before:
         views |= TREND_VIEWS | {"_summarize_durations", "_now"}
