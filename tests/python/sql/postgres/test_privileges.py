@@ -61,10 +61,12 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         "_now",
         "_rights",
         "_doctor_jobs",
+        "_summarize_durations",
         "_task_name",
         *("get_batch", "get_job", "get_history", "get_status", "get_child_results"),
     }
     assert can["operator"] == (public - OWNER_ONLY) | {
+        "_summarize_durations",
         "_now",
         "_rights",
         "_doctor_jobs",
@@ -169,6 +171,9 @@ WORK = """
     SELECT * FROM alkstore.streams; SELECT * FROM alkstore.consumers;
     SELECT alkstore.last_offset('s'), alkstore.trim_stream('s'), alkstore.unsubscribe('s', 'c');
     SELECT alkstore.check_in('w', 'q', 1, took => '{1}'), alkstore.check_in('w', 'q', 1, took => '{0,1}');
+    SELECT alkstore.check_in_tasks('q', '[{"task": "t", "done": 1}]');
+    SELECT * FROM alkstore.task_activity; SELECT * FROM alkstore.task_stats;
+    SELECT * FROM alkstore.backlog_history;
     SELECT * FROM alkstore.workers; SELECT * FROM alkstore.activity; SELECT * FROM alkstore.doctor;
     SELECT alkstore.check_out('w');
     SELECT alkstore.version()
