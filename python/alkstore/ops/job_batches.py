@@ -7,6 +7,13 @@ from collections.abc import Sequence
 from .views import Row, Views, is_in_queue
 
 BATCH_COUNTS = ("total", "remaining", "succeeded", "dead", "cancelled")
+# The lists of batches, with their SQL conditions.
+BATCH_LISTS = {
+    "unfinished": "ended_at IS NULL AND state <> 'dead'",
+    "dead": "ended_at IS NULL AND state = 'dead'",
+    "finished": "ended_at IS NOT NULL",
+}
+_COLUMNS = ("job_id", "queue", "state", *BATCH_COUNTS, "created_at", "ended_at")
 _OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancelled'"}
 
 
@@ -34,7 +41,7 @@ def scan_parents(
     examined = [job_id for (job_id,) in views.rows(sql, ())]
     if not examined:
         return [], None
-    tests = [f"job_id IN ({_listed(examined)})", "condition = 'waiting'", *criteria]
+    tests = [f"job_id IN ({sql_ids(examined)})", "condition = 'waiting'", *criteria]
     tests.append(views.in_queue(queue))
     rows = views.rows(f"SELECT job_id FROM alkstore.jobs WHERE {' AND '.join(tests)}", ())
     return sorted(job_id for (job_id,) in rows), max(examined) if len(examined) == size else None
@@ -44,7 +51,7 @@ def parents_among(views: Views, job_ids: Sequence[int]) -> list[int]:
     """Return those of the jobs that have a child that was not acked."""
     sql = f"""
         SELECT j.job_id FROM alkstore.jobs j
-        WHERE j.job_id IN ({_listed(job_ids)}) AND j.job_id = (
+        WHERE j.job_id IN ({sql_ids(job_ids)}) AND j.job_id = (
           SELECT min(c.parent_id) FROM alkstore.child_jobs c WHERE c.parent_id >= j.job_id)"""
     with views.search_step(None):
         return [job_id for (job_id,) in views.rows(sql, ())]
@@ -54,9 +61,23 @@ def find_batch(views: Views, queue: str | None, job_id: int) -> Row | None:
     """Return the batch of which a job is the parent. With history, it outlives the job."""
     if views.is_router or not views.can_read("batches"):
         return None
-    columns = ("job_id", "queue", "state", *BATCH_COUNTS, "created_at", "ended_at")
-    _, rows = views._select(columns, f"alkstore.batches WHERE job_id = {job_id:d}")
+    _, rows = views._select(_COLUMNS, f"alkstore.batches WHERE job_id = {job_id:d}")
     return rows[0] if rows and is_in_queue(rows[0]["queue"], queue) else None
+
+
+def list_batches(
+    views: Views, state: str, queue: str | None, tenant: str | None, after: int | None, limit: int
+) -> list[Row]:
+    """Return a page of one of BATCH_LISTS. `after` is the last ID of the previous page.
+
+    Unfinished batches are listed oldest first, so that stuck ones lead. The others are reversed.
+    """
+    follows, order = (">", "ASC") if state == "unfinished" else ("<", "DESC")
+    tests = [BATCH_LISTS[state], views.in_queue(queue), views.of_tenant(tenant)]
+    if after is not None:
+        tests.append(f"job_id {follows} {after:d}")
+    source = f"alkstore.batches WHERE {' AND '.join(tests)} ORDER BY job_id {order} LIMIT {limit:d}"
+    return views._select(_COLUMNS, source)[1]
 
 
 def describe_batch(views: Views, job_id: int, batch: Row | None) -> Row:
@@ -97,7 +118,7 @@ def _list_group(views: Views, parent_id: int, group: str, limit: int) -> list[Ro
     jobs = {job["job_id"]: job for job in views.jobs([*queues], "TRUE", whole=False)}
     recorded = set()
     if (deleted := [*queues.keys() - jobs]) and views.can_read("job_history"):
-        sql = f"SELECT job_id FROM alkstore.job_history WHERE job_id IN ({_listed(deleted)})"
+        sql = f"SELECT job_id FROM alkstore.job_history WHERE job_id IN ({sql_ids(deleted)})"
         recorded = {job_id for (job_id,) in views.rows(sql, ())}
     return [
         {"job_id": child, "queue": queue, "job": jobs.get(child), "is_recorded": child in recorded}
@@ -105,5 +126,5 @@ def _list_group(views: Views, parent_id: int, group: str, limit: int) -> list[Ro
     ]
 
 
-def _listed(job_ids: Sequence[int]) -> str:
+def sql_ids(job_ids: Sequence[int]) -> str:
     return ", ".join(f"{job_id:d}" for job_id in job_ids) or "NULL"

@@ -19,9 +19,11 @@ from starlette.staticfiles import StaticFiles
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, confirm_page, perform_action, perform_confirmed, read_form
+from .batch_pages import batches_page
 from .middleware import RelativeRedirectMiddleware, SecurityMiddleware
 from .pages import MAX_JOBS, PAGES, CachedViews, Page, jobs_page, schedules_position
 from .rendering import create_renderer, page_url
+from .task_pages import task_pages
 
 
 def app(
@@ -128,6 +130,8 @@ def app(
     return Starlette(
         routes=[
             *(page_route(name, page) for name, page in PAGES.items()),
+            *(page_route(name, page) for name, page in task_pages(payloads=payloads).items()),
+            page_route("batches", Page("batches", batches_page)),
             Route("/jobs", list_jobs),
             Mount("/static", StaticFiles(directory=Path(__file__).parent / "static")),
             *(write_routes if write else []),

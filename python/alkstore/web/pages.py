@@ -21,6 +21,7 @@ from starlette.exceptions import HTTPException
 from ..calls.arguments import short_repr, tenant_queue_name
 from ..calls.batches import timed_out
 from ..errors import Busy, InvalidName, InvalidOption
+from ..ops.batch_waits import explain_waits
 from ..ops.cache import QueryCache
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
@@ -29,8 +30,10 @@ from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobFilter, JobPage, find_jobs
 from ..ops.job_status import find_status
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
+from ..ops.task_stats import SPANS
 from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
+from .charts import read_queue_charts
 
 Args = TypeVarTuple("Args")
 T = TypeVar("T")
@@ -48,6 +51,7 @@ _MAX_TENANTS = 20
 _MAX_PAYLOAD_CHARS = 100_000
 _MAX_ATTEMPTS = 100  # in a job's timeline
 _MAX_CHILDREN = 20  # of each outcome, on a parent's page
+_MAX_EXAMINED = 10_000  # jobs, to explain why a batch waits
 
 # The page that a finding links to. Other findings link to their queue's page, if they have one.
 _FINDING_PAGES = {
@@ -195,6 +199,7 @@ def _read_live_jobs(views: Views, queue: str) -> JobPage:
 
 def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
     name = params.get("queue", "")
+    span = parse_choice(params, "span", SPANS, "day")
     jobs: list[Row] = []
     try:
         with bad_request():
@@ -208,6 +213,7 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
             else:
                 now, jobs, *_ = cache.job_list(_read_live_jobs, name)
                 tenants = [] if base == name else cache(Views.tenant_stats, name, 1)[1]
+            charts = cache(read_queue_charts, name, span) if base == name else []
     except Busy as error:
         if not timed_out(error):
             raise
@@ -221,6 +227,8 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
         "counts": COUNTS,
         "findings": _group_findings(row for row in overview.findings if row["subject"] == name),
         "jobs": jobs,
+        "span": span,
+        "charts": charts,
     }
 
 
@@ -268,9 +276,11 @@ def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
     if job is None:
         return None
     payload = job["payload"]
+    waiting = [job_id] if batch and batch["state"] == "waiting" else []
     return {
         "now": views.now(),
         **describe_batch(views, job_id, batch),
+        "explanation": explain_waits(views, waiting, _MAX_EXAMINED).get(job_id),
         "ended": ended,
         "progress": status.get("progress"),
         "result": result and result[:_MAX_PAYLOAD_CHARS],
@@ -382,6 +392,14 @@ def parse_id(text: str) -> int:
     if not (digits.isascii() and digits.isdecimal() and len(digits) < 20 and int(digits) < 2**63):
         raise HTTPException(400, f"{short_repr(text)} is not a job ID. Use a number, such as 42.")
     return int(digits)
+
+
+def parse_choice(params: QueryParams, name: str, choices: Sequence[str], default: str) -> str:
+    if (value := params.get(name) or default) not in choices:
+        raise HTTPException(
+            400, f"The {name} must be one of {', '.join(choices)}, not {short_repr(value)}."
+        )
+    return value
 
 
 def parse_filter(

@@ -16,6 +16,7 @@ from ..calls.arguments import queue_argument
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
 from ..ops.schedules import local_time
+from ..ops.task_stats import describe_slowdown, format_ms, format_rate, task_label
 from ..ops.views import Row, describe_limit
 from .pages import quantile_range
 
@@ -46,6 +47,9 @@ def create_renderer(**settings: Any) -> Renderer:
         "decode_escapes": decode_escapes,
         "field_value": _field_value,
         "local_time": local_time,
+        "ms": format_ms,
+        "rate": format_rate,
+        "task_label": task_label,
         "number": _number,
         "verbatim": _verbatim,
         "duration": format_duration,
@@ -56,6 +60,7 @@ def create_renderer(**settings: Any) -> Renderer:
         **settings,
         "bar_path": _bar_path,
         "describe_limit": describe_limit,
+        "describe_slowdown": describe_slowdown,
         "queue_argument": queue_argument,
         "run_time": _run_time,
         "task_call": task_call,

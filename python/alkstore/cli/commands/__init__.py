@@ -10,6 +10,7 @@ MODULES = {
     "work": ("work",),
     "workers": ("worker", "workers"),
     "status": ("doctor", "stats", "locks"),
+    "tasks": ("tasks",),
     "web": ("web",),
     "list_jobs": ("jobs", "dead"),
     "get_job": ("get",),

@@ -1,0 +1,38 @@
+"""Loads the Batches page. The page of a single batch is that of its parent job."""
+
+from __future__ import annotations
+
+from starlette.datastructures import QueryParams
+
+from ..ops.batch_waits import explain_waits
+from ..ops.job_batches import BATCH_LISTS, list_batches
+from ..ops.views import Views
+from .pages import PAGE_SIZE, CachedViews, Context, parse_choice, parse_id
+
+_MAX_EXAMINED = 200  # jobs of each batch
+
+
+def _read_batches(
+    views: Views, state: str, queue: str | None, tenant: str | None, after: int | None
+) -> Context:
+    if views.is_router:
+        return {"batches": None, "live": False}
+    found = list_batches(views, state, queue, tenant, after, PAGE_SIZE + 1)
+    batches = found[:PAGE_SIZE]
+    parents = views.jobs([row["job_id"] for row in batches], "TRUE", whole=False)
+    waiting = [row["job_id"] for row in batches if row["state"] == "waiting"]
+    return {
+        "batches": batches,
+        "has_more": len(found) > PAGE_SIZE,
+        "tasks": {job["job_id"]: job["task"] for job in parents},
+        "explanations": explain_waits(views, waiting, _MAX_EXAMINED),
+        "now": views.now(),
+    }
+
+
+def batches_page(cache: CachedViews, params: QueryParams) -> Context:
+    state = parse_choice(params, "state", [*BATCH_LISTS], "unfinished")
+    criteria = {name: params[name] for name in ("queue", "tenant") if params.get(name)}
+    after = parse_id(params["after"]) if params.get("after") else None
+    found = cache(_read_batches, state, criteria.get("queue"), criteria.get("tenant"), after)
+    return {**found, "state": state, "states": BATCH_LISTS, "criteria": criteria, "after": after}
