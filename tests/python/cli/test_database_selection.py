@@ -23,6 +23,7 @@ from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until
 
 LOOKS = [("doctor",), ("workers",), ("metrics",), ("streams",), ("schedules",), ("locks",)]
+LOOKS += [("tasks",)]
 QUEUE_COMMANDS = [
     ("stats",),
     ("jobs", "q"),

@@ -19,7 +19,7 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
     store.queue("parts").tenant("acme").pause()
     store.queue("off").pause()
     store.queue("own").set_limit(per_tenant=True, concurrency=1)
-    store.queue("shared").set_limit(shared=True, concurrency=1)
+    store.queue("shared").set_shared_limit(concurrency=1)
     for name in ("own", "shared"):
         store.queue(name).tenant("a").claim_one("w")
     store.queue("flaky").claim_one("w").retry("no", delay_s=30)
