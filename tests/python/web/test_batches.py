@@ -13,8 +13,9 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
         add_children(store, "reports", parent, 1 if name == "flaky" else 2, name)
     later = store.queue("later")
     later.enqueue(0, serial_key="k")
-    options = ({"delay_s": 65}, {"expires_s": 1}, {"serial_key": "k"})
+    options = ({"delay_s": 65}, {"delay_s": 1, "expires_s": 2}, {"serial_key": "k"})
     store.queue("reports").add_children(parent, "later", [later.enqueue(1, **o) for o in options])
+    later.claim_batch("w", 2)  # on PostgreSQL, a claim finds out that a key is taken
     clock.advance(5)
     store.queue("parts").tenant("acme").pause()
     store.queue("off").pause()
