@@ -277,7 +277,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
     assert "batch state: waiting Total 6 Remaining 3 Succeeded 1 Dead 1 Cancelled 1" in page.text
     assert "Waiting for its children" in page.text
     assert "Deleted: job 4 Remaining children the first 2 of 3" in page.text
-    links = [link for link in page.links if link.startswith("job?")]
+    links = [link for link in page.links if link.startswith("job?queue=")]
     assert (links, page.forms) == ([f"job?queue=parts&id={n}" for n in (3, 5, 6)], [])
     for child_id in (3, 5):
         assert "job?id=1" in Page(app.get(f"/job?id={child_id}").text).links

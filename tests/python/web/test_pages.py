@@ -116,7 +116,7 @@ def test_findings_are_shown_with_their_remedies(target: str) -> None:
     assert " no worker q for 2m: 3 start one unswept q o outbox q 2 past sweep q" in page.text
     assert page.forms == ["sweep?queue=q", "sweep?queue=__alkstore_outbox_o"]
     own = seen(target, "/queue?queue=__alkstore_outbox_o")
-    assert " unswept o outbox 1 past sweep o This queue has no" in own.text
+    assert " unswept o outbox 1 past sweep o Trends" in own.text
 
 
 def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -> None:
@@ -270,7 +270,7 @@ def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Stor
     while todo:
         path = todo.pop()
         # Tabs and actions multiply the links, but most of them differ only in fixed words.
-        kind = re.sub("(condition=(?!completed)|action=)[a-z]+|&", "", path).rstrip("?")
+        kind = re.sub("(condition=(?!completed)|action=|span=)[a-z]+|&", "", path).rstrip("?")
         if kind not in met:
             met.add(kind)
             answer = app.get(f"/{path.removeprefix('./')}")
@@ -281,7 +281,7 @@ def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Stor
             todo += Page(answer.text).links
     assert {path.partition("?")[0] for path in met} == {
         *("./", "dead", "workers", "queue", "alike", "job"),
-        *("jobs", "confirm", "schedules", "streams"),
+        *("jobs", "confirm", "schedules", "streams", "tasks"),
     }
 
 
