@@ -159,8 +159,8 @@ def proxy_settings_apply():
     with override_settings(USE_X_FORWARDED_HOST=True, FORCE_SCRIPT_NAME="/shop"):
         assert browser.post("/jobs/resume?queue=q", headers=headers).status_code == 303
         assert browser.get("/jobs/workers/").headers["location"] == "../workers"
-        for path in ("tasks", "task?queue=q&task=a", "batches", "static/charts.css"):
-            assert browser.get(f"/jobs/{path}").status_code == 200
+        for url in ("tasks", "task?queue=q&task=a", "batches", "static/charts.css"):
+            assert browser.get(f"/jobs/{url}").status_code == 200
 
 
 def read_post(get_response):
