@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import io
 import logging
+import re
 import sys
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
@@ -16,6 +17,8 @@ from ..ops.durations import duration
 from ..ops.http import parse_address
 
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
+# Control characters except tab and newline, and the characters that reorder text.
+_CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 
 
 class Options(NamedTuple):
@@ -224,17 +227,25 @@ def configure_logging(level: str | None) -> None:
         logging.getLogger("alkstore").setLevel(level.upper())
     if not root.handlers:
         handler = logging.StreamHandler()
+        handler.setFormatter(_EscapingFormatter(_FORMAT))
         handler.addFilter(_has_no_other_handler)
-        logging.basicConfig(level=(level or "info").upper(), format=_FORMAT, handlers=[handler])
+        logging.basicConfig(level=(level or "info").upper(), handlers=[handler])
 
 
 def log_to_stderr(logger: logging.Logger, level: str | None) -> None:
     """Write one logger's messages to standard error, and leave all other loggers alone."""
     handler = logging.StreamHandler()
-    handler.setFormatter(logging.Formatter(_FORMAT))
+    handler.setFormatter(_EscapingFormatter(_FORMAT))
     logger.addHandler(handler)
     logger.setLevel((level or "info").upper())
     logger.propagate = logger.disabled = False
+
+
+class _EscapingFormatter(logging.Formatter):
+    """Shows control characters as text, so that a job's data cannot control the terminal."""
+
+    def format(self, record: logging.LogRecord) -> str:
+        return _CONTROLS.sub(lambda match: ascii(match[0])[1:-1], super().format(record))
 
 
 def _has_no_other_handler(record: logging.LogRecord) -> bool:
