@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import inspect
 import logging
 from asyncio import CancelledError
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -25,9 +24,7 @@ from ..runner.attempts import (
     unknown_task,
     wait_for_deploy,
 )
-from ..runner.dead_jobs import HOOK_NAME, read_dead_job, verify_notice
 from ..runner.declarations import call_signature
-from . import store
 from .connections import overwrite
 from .declarations import declared_middleware, declared_task
 from .framework import (
@@ -169,28 +166,6 @@ def _refused_arguments(
     except TypeError:
         return f"{function.__name__}() " in str(error)
     return False
-
-
-def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
-    """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
-    from .unfinished import report_death  # which imports this module
-
-    with attempt(HOOK_NAME, notice), default_locale(), using_lifespan_loop():
-        verify_notice(store, notice)
-        dead = read_dead_job(store, notice, _signature)
-        if notice.counted_attempt == 1:  # a retry of the hook does not repeat the signal
-            report_death(dead)
-        check_result(call(dead))
-
-
-def _signature(name: str) -> inspect.Signature | None:
-    try:
-        task = declared_task(name)
-        signature = call_signature(task.func)
-        parameters = list(signature.parameters.values())
-        return signature.replace(parameters=parameters[1:]) if task.takes_context else signature
-    except Exception:  # the job may have died because the worker does not have its task
-        return None
 
 
 def new_result(

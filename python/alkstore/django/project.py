@@ -43,11 +43,18 @@ from .declarations import (
     declared_middleware,
     import_tasks_modules,
 )
-from .execution import execute, execute_hook, find_task
+from .execution import execute, find_task
 from .lifespans import project_lifespan
 from .signals import has_finished_receivers
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
-from .unfinished import SIGNAL_QUEUE, report_killed, report_notice, report_overdue, wait_for_reports
+from .unfinished import (
+    SIGNAL_QUEUE,
+    execute_hook,
+    report_killed,
+    report_notice,
+    report_overdue,
+    wait_for_reports,
+)
 
 log = logging.getLogger("alkstore")
 

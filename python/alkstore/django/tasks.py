@@ -36,10 +36,11 @@ from ..runner.settings import QueueSettings
 from . import immediate, results
 from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
-from .execution import execute, execute_hook, find_task
+from .execution import execute, find_task
 from .framework import Task, TaskResult, is_task, task_backends
 from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
 from .task_class import AlkstoreTask, Batch, given
+from .unfinished import execute_hook
 
 __all__ = [
     "AlkstoreBackend",

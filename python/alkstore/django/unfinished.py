@@ -1,21 +1,26 @@
-"""Sends task_finished for the jobs that could not send it themselves."""
+"""Reports the jobs that could not report their own end: to task_finished, and to the hook."""
 
 from __future__ import annotations
 
+import inspect
 import logging
 import threading
 import time
+from collections.abc import Callable
 from typing import Any
 
 from django.db import connections
 
-from ..job import Fail, JobHandle
-from ..runner.dead_jobs import DeadJob, read_dead_job, verify_notice
+from ..job import Fail, JobHandle, check_result
+from ..runner.attempts import attempt
+from ..runner.dead_jobs import HOOK_NAME, DeadJob, read_dead_job, verify_notice
+from ..runner.declarations import call_signature
 from . import store
 from .database import fresh_connections
 from .declarations import declared_task
 from .execution import default_locale, enqueued_task, finish_attempt, finish_failed, running_result
 from .framework import is_task
+from .lifespans import using_lifespan_loop
 from .signals import has_finished_receivers
 
 # Receives the notices of dead jobs if the project has receivers of task_finished, but no on_dead
@@ -47,6 +52,26 @@ def wait_for_reports() -> None:
     for thread in threading.enumerate():
         if thread.name == _THREAD_NAME and thread.is_alive():
             thread.join(max(deadline - time.monotonic(), 0))
+
+
+def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
+    """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
+    with attempt(HOOK_NAME, notice), default_locale(), using_lifespan_loop():
+        verify_notice(store, notice)
+        dead = read_dead_job(store, notice, _signature)
+        if notice.counted_attempt == 1:  # a retry of the hook does not repeat the signal
+            report_death(dead)
+        check_result(call(dead))
+
+
+def _signature(name: str) -> inspect.Signature | None:
+    try:
+        task = declared_task(name)
+        signature = call_signature(task.func)
+        parameters = list(signature.parameters.values())
+        return signature.replace(parameters=parameters[1:]) if task.takes_context else signature
+    except Exception:  # the job may have died because the worker does not have its task
+        return None
 
 
 def report_notice(notice: JobHandle[Any]) -> None:
