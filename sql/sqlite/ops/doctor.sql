@@ -20,14 +20,17 @@
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
--- - `sharing` lists the queues and tenants whose jobs a shared limit holds.
--- - `flood` is the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
+-- - `marked_work` adds whether a limit holds the jobs, and whether a shared limit does.
+-- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 -- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
 --   their retention period.
 -- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
 -- - `recorded` and `ended` list the queues that have history of attempts and of batches. They read only one index entry for each.
--- - `found` has one branch per check. Its thresholds are in seconds, and docs/contract.md lists them. If a finding has a
+-- - `found` has the checks. Their thresholds are in seconds, and docs/contract.md lists them. If a finding has a
 --   `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
+--
+-- Refer to `held`, and to the parts that read it, as rarely as possible. SQLite expands every reference, even to a materialized part,
+-- and the time of each ALTER TABLE ... RENAME in the file grows with the square of the expanded size.
 --
 -- A remedy in `found` is a template. Names are untrusted input, so only the final SELECT inserts them, with quoting. It
 -- replaces %quoted with the subject as a SQL literal, and %command with the arguments of `alkstore work` for that queue.
@@ -60,8 +63,11 @@ work AS MATERIALIZED (
   GROUP BY queue, condition, worker_id, silent
 ),
 held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
-sharing AS (
-  SELECT queue FROM work WHERE base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices'
+marked_work AS (
+  SELECT
+    *, queue IN (SELECT queue FROM held) AS is_held,
+    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
+  FROM work
 ),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
@@ -76,30 +82,33 @@ backlog AS (
     CASE
       WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
-      WHEN queue IN (SELECT queue FROM sharing) THEN 'held by limit shared'
-      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
+      WHEN is_sharing THEN 'held by limit shared'
+      WHEN is_held THEN 'held by limit'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS state
-  FROM work WHERE condition IN ('ready', 'lapsed')
+  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+),
+flood AS (
+  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
+  FROM (
+    SELECT *,
+      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
+    FROM (
+      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      FROM backlog GROUP BY queue))
 ),
 behind AS MATERIALIZED (
-  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, state = 'held by limit shared' AS shared,
-    replace(replace(state, ' tenant', ''), ' shared', '') AS finding
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
   FROM (
     SELECT
-      base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
-      max(queue <> base) AS has_tenants
-    FROM backlog GROUP BY 1, 2, 3)
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
+    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
   GROUP BY base, state
-),
-flood AS MATERIALIZED (
-  SELECT * FROM (
-    SELECT queue, base, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base) AS total
-    FROM backlog WHERE state = 'falls behind' GROUP BY queue)
-  WHERE queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
-    AND since < (SELECT now FROM __alkstore_clock) - 300
 ),
 errors AS (
   SELECT
@@ -139,44 +148,46 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
   UNION ALL
-  -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
   SELECT
-    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
-    'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
-  FROM behind, __alkstore_clock WHERE finding = 'no worker' AND since < now - 60
-  UNION ALL
-  SELECT
-    'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
-      || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
-  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300 AND queue NOT IN (SELECT base FROM flood)
-  UNION ALL
-  SELECT
-    'warning', 'flooding tenant', queue, since, 'behind: one tenant has ' || jobs || ' of the ' || total || ' jobs that are ready to run',
-    'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
-      || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
-        'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
-      || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
-  FROM flood
-  UNION ALL
-  SELECT
-    'notice', finding, queue, since,
-    iif(shared, 'held by its shared limit of ', 'held by its limit of ')
-      || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
-      || coalesce(rate || ' per ' || CASE per_s
-        WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
-      || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
-      || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
-      || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
-      || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue, shared), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
-  UNION ALL
-  SELECT
-    'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
-  FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
+    CASE
+      WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+      -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
+      WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
+      ELSE 'warning'
+    END,
+    finding, queue, since,
+    CASE finding
+      WHEN 'no worker' THEN 'without a worker'
+      WHEN 'paused' THEN 'waiting in a paused queue'
+      WHEN 'held by limit' THEN
+        iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+          || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+          || coalesce(rate || ' per ' || CASE per_s
+            WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+      ELSE 'behind'
+    END || ': '
+      || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
+        jobs || iif(jobs = 1, ' job is', ' jobs are'))
+      || ' ready to run',
+    CASE finding
+      WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+      WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+      WHEN 'falls behind' THEN
+        'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+          || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
+      WHEN 'flooding tenant' THEN
+        'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+          || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
+            'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
+          || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+      WHEN 'held by limit' THEN
+        'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+          || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+          || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
+          || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+    END
+  FROM behind LEFT JOIN held USING (queue, shared), __alkstore_clock
+  WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
   UNION ALL
   SELECT
     severity, finding, queue, NULL, detail,
@@ -249,9 +260,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
     SELECT
-      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
-      sum(work.queue NOT IN (SELECT queue FROM sharing)) AS unshared, sum(work.queue <> base) AS of_tenants
-    FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
+      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
+      sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+    FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
   -- These two checks report only the worst job of each queue.
@@ -295,7 +306,6 @@ marked AS MATERIALIZED (
   FROM found
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.
--- That part must not read `marked`: SQLite expands every reference again, also in each ALTER TABLE ... RENAME of any table.
 shown AS (
   SELECT *, CAST(iif(tenant_at, substr(subject, 1, tenant_at - 1), subject) AS TEXT) AS shown_subject FROM marked
   UNION ALL

@@ -181,6 +181,16 @@ def test_the_doctor_reads_each_job_once(database: Database) -> None:
     assert 0 < doctor < 1.3 * stats
 
 
+def test_the_doctor_expands_to_a_small_query() -> None:
+    """Renaming any table expands every view, in a time that grows with the square of its size."""
+    actions = []
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as connection:
+        connection.executescript(installer("sqlite"))
+        connection.set_authorizer(lambda action, *_: actions.append(action) or sqlite3.SQLITE_OK)
+        connection.execute("SELECT * FROM alkstore_doctor")
+    assert 0 < actions.count(sqlite3.SQLITE_READ) < 4000
+
+
 # -- unrelated jobs in the table -------------------------------------------------------------------
 
 
