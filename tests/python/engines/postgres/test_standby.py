@@ -79,6 +79,10 @@ def fill(store: Store, pair: Pair) -> None:
     recorded.add_children(parent, "recorded", children)
     store.stream("s").publish_batch([1, 2])
     store.stream("s").subscribe("c", after=2)
+    with psycopg.connect(pair.url) as connection:
+        connection.execute(
+            "SELECT alkstore.check_in_tasks('q', %s)", ['[{"task": "t", "done": 1}]']
+        )
 
 
 def views(server: Copy) -> dict[str, list[str]]:
