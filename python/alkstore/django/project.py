@@ -35,6 +35,7 @@ from ..runner.threads import call_sync
 from ..store import Store, open
 from ..target import display_name
 from ..worker import Route
+from ..worker.log_escapes import escape_loggers
 from . import store
 from .database import alias, fresh_connections, target
 from .declarations import (
@@ -57,6 +58,9 @@ from .unfinished import (
 )
 
 log = logging.getLogger("alkstore")
+
+# Django logs the exceptions of tasks and receivers. This filter must follow the one in `signals`.
+escape_loggers("django.tasks", "django_tasks", "django.dispatch")
 
 _Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
 

@@ -1,24 +1,17 @@
-"""The command-line options of a worker, and the log and output that they configure."""
+"""The command-line options of a worker, and the buffering of its output."""
 
 from __future__ import annotations
 
 import io
-import logging
-import re
 import sys
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import Any, NamedTuple
 
 from ..calls.arguments import at_least, public_name, seconds, sized_name
-from ..engines.retries import enable_loggers
 from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..ops.durations import duration
 from ..ops.http import parse_address
-
-_FORMAT = "%(asctime)s %(levelname)s %(message)s"
-# Control characters except tab and newline, and the characters that reorder text.
-_CONTROLS = re.compile(r"[\x00-\x08\x0b-\x1f\x7f-\x9f\u202a-\u202e\u2066-\u2069]")
 
 
 class Options(NamedTuple):
@@ -214,45 +207,3 @@ def flush_each_line() -> None:
     """Make print() appear at once, even if standard output is a pipe or a file."""
     if isinstance(sys.stdout, io.TextIOWrapper):
         sys.stdout.reconfigure(line_buffering=True)
-
-
-def configure_logging(level: str | None) -> None:
-    """Log to standard error, unless the application has configured logging.
-
-    Call this after loading the application, whose own basicConfig() would otherwise do nothing.
-    """
-    enable_loggers()
-    root = logging.getLogger()
-    if level is not None:
-        logging.getLogger("alkstore").setLevel(level.upper())
-    if not root.handlers:
-        handler = logging.StreamHandler()
-        handler.setFormatter(_EscapingFormatter(_FORMAT))
-        handler.addFilter(_has_no_other_handler)
-        logging.basicConfig(level=(level or "info").upper(), handlers=[handler])
-
-
-def log_to_stderr(logger: logging.Logger, level: str | None) -> None:
-    """Write one logger's messages to standard error, and leave all other loggers alone."""
-    handler = logging.StreamHandler()
-    handler.setFormatter(_EscapingFormatter(_FORMAT))
-    logger.addHandler(handler)
-    logger.setLevel((level or "info").upper())
-    logger.propagate = logger.disabled = False
-
-
-class _EscapingFormatter(logging.Formatter):
-    """Shows control characters as text, so that a job's data cannot control the terminal."""
-
-    def format(self, record: logging.LogRecord) -> str:
-        return _CONTROLS.sub(lambda match: ascii(match[0])[1:-1], super().format(record))
-
-
-def _has_no_other_handler(record: logging.LogRecord) -> bool:
-    """Return False for a record that a handler below the root logger has already written."""
-    logger = logging.getLogger(record.name)
-    while logger.parent is not None:
-        if any(not isinstance(handler, logging.NullHandler) for handler in logger.handlers):
-            return False
-        logger = logger.parent
-    return True

@@ -19,7 +19,8 @@ from importlib.util import cache_from_source
 
 from ..errors import AlkstoreError
 from ..stop import StopToken
-from .options import Options, log_to_stderr
+from .logs import log_to_stderr
+from .options import Options
 
 log = logging.getLogger("alkstore.reload")
 

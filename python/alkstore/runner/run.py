@@ -17,9 +17,11 @@ from ..errors import AlkstoreError, StoreClosed
 from ..ops.http import serving
 from ..stop import StopToken, restoring_signals, stop_on_signals
 from ..worker import Worker
+from ..worker.log_escapes import escape_controls
 from . import reload
 from .application import Application, AppWorker, FindRoute
-from .options import Options, configure_logging, flush_each_line
+from .logs import configure_logging
+from .options import Options, flush_each_line
 from .termination import fork_if_process_1, limit_wait_at_exit
 
 log = logging.getLogger("alkstore")
@@ -87,7 +89,7 @@ def _run_worker(worker: Worker[Any]) -> None:
         summary, found, frames = str(error).partition("\nTraceback")
         if not found:
             raise
-        print(f"Traceback{frames}", file=sys.stderr)
+        print(escape_controls(f"Traceback{frames}"), file=sys.stderr)
         raise AlkstoreError(summary) from None
 
 

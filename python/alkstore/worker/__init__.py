@@ -8,6 +8,9 @@ the database. `Heartbeats` extends the claims meanwhile.
 from ..job import Handler
 from .handlers import HandlerLookup, Route
 from .interrupted import JobInterrupted
+from .log_escapes import escape_loggers
 from .worker import Worker
 
 __all__ = ["Handler", "HandlerLookup", "JobInterrupted", "Route", "Worker"]
+
+escape_loggers("alkstore", "alkstore.tasks")  # at import, which child processes do too

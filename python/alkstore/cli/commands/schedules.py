@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import argparse
-import logging
 from collections.abc import Iterable
 from datetime import UTC, datetime
 from functools import partial
@@ -282,8 +281,10 @@ def _format_runs(runs: list[datetime]) -> str:
 
 
 def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
+    from ...runner.logs import FORMAT_WITHOUT_LEVEL, configure_logging  # loads the worker
+
     with open_store(options) as store:
-        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+        configure_logging(None, FORMAT_WITHOUT_LEVEL)
         stop = StopToken.on_signals()
         with maintaining(store, None):
             run_scheduler(store, stop, ttl_s=options.ttl_s)

@@ -18,6 +18,7 @@ from typing import IO
 from ...calls.arguments import may_have_tenants, seconds
 from ...job import JobHandle
 from ...ops.durations import duration
+from ...runner.logs import FORMAT_WITHOUT_LEVEL, configure_logging
 from ...runner.termination import fork_if_process_1
 from ...stop import stop_on_signals
 from ...worker.outcomes import Retry
@@ -148,7 +149,7 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
         stop_on_signals(worker.stop, exits=True)
         if is_interactive():
             warn_if_unknown_queue(options)
-        logging.basicConfig(level=logging.INFO, format="%(asctime)s %(message)s")
+        configure_logging(None, FORMAT_WITHOUT_LEVEL)
         name = options.queue if options.outbox else queue_name(options)
         logging.info("worker %s: processing %s %r", worker.worker_id, queue_kind(options), name)
         try:

@@ -263,8 +263,11 @@ def _import(name: str, directory: str, is_bare: bool) -> ModuleType:
 
 def _print_traceback(error: BaseException) -> None:
     """Print an exception of the application, without the loader's own frame."""
+    from ...worker.log_escapes import escape_controls  # `workers` does not load the worker
+
     frames = error.__traceback__ and error.__traceback__.tb_next
-    traceback.print_exception(type(error), error, frames)
+    text = "".join(traceback.format_exception(type(error), error, frames))
+    print(escape_controls(text), end="", file=sys.stderr)
 
 
 def _is_app(value: object) -> TypeGuard[App]:

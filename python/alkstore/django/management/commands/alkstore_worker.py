@@ -12,6 +12,7 @@ from ....errors import AlkstoreError, with_notes
 from ....runner.options import add_options, read_options
 from ....runner.run import run
 from ....worker import Worker
+from ....worker.log_escapes import escape_controls
 from ...project import Loader
 
 
@@ -33,7 +34,7 @@ class Command(BaseCommand):
                 exits = self._called_from_command_line
                 run(Loader(options, cleanup), options, exits=exits, on_start=self._report_start)
         except (AlkstoreError, ImproperlyConfigured) as error:
-            raise CommandError(with_notes(str(error), error)) from error
+            raise CommandError(escape_controls(with_notes(str(error), error))) from error
 
     def _report_start(self, worker: Worker[Any]) -> None:
         # The project's LOGGING may hide the runner's own message.
