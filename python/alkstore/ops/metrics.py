@@ -19,10 +19,19 @@ from prometheus_client.registry import Collector
 
 from .views import COUNTS, EMPTY_STATS, Row, Views, base_queue
 
+_OUTCOMES = ("done", "retried", "failed")
+
 # The upper bounds of the histogram buckets, as exponents n of 2^n ms. They are fixed, because
 # quantiles over time would be wrong if the buckets changed between scrapes.
 _WAIT_BUCKETS = range(9, 25)  # 0.5 s to 4.7 hours; waits are measured in whole seconds
 _RUN_TIME_BUCKETS = range(23)  # 1 ms to 1.2 hours
+
+# "(other)" inherits the totals of names that are no longer used, which would look like a burst of
+# attempts. Whole milliseconds add up exactly as floats, so merging periods cannot lower a sum.
+_TASK_TOTALS = """
+SELECT queue, task, sum(done), sum(retried), sum(failed),
+  sum(CAST(took_ms AS double precision)), sum(CAST(waited_ms AS double precision))
+FROM alkstore.task_activity WHERE task <> '(other)' GROUP BY queue, task ORDER BY queue, task"""
 
 
 class MetricsCollector(Collector):
@@ -43,6 +52,7 @@ def read_metrics(views: Views) -> list[Metric]:
         _, activity = views.activity()
         _, streams = views.streams()
         _, findings = views.findings()
+        tasks = [*views.rows(_TASK_TOTALS, ())] if views.can_read("task_activity") else []
     # A queue that is now empty keeps its time series, with zeros.
     stats = {row["queue"]: EMPTY_STATS for row in activity} | {row["queue"]: row for row in queues}
     kinds = Counter((row["severity"], row["finding"]) for row in findings)
@@ -50,6 +60,7 @@ def read_metrics(views: Views) -> list[Metric]:
         *_queue_gauges(now, stats, workers),
         *_limit_gauges(stats),
         *_attempt_metrics(activity),
+        *_task_counters(tasks),
         _gauge(
             "alkstore_consumer_lag",
             "Number of stream events that the consumer has not read yet.",
@@ -188,7 +199,7 @@ def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:
         "alkstore_attempts", "Number of finished attempts, by outcome.", labels=("queue", "outcome")
     )
     for queue, rows in queues.items():
-        for outcome in ("done", "retried", "failed"):
+        for outcome in _OUTCOMES:
             attempts.add_metric(_label_values(queue, outcome), sum(row[outcome] for row in rows))
     yield attempts
     for column, bounds, name, help_text in (
@@ -208,6 +219,29 @@ def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:
             [label] = _label_values(queue)
             histogram.add_sample(f"{name}_count", {"queue": label}, buckets[-1][1])
         yield histogram
+
+
+def _task_counters(totals: Iterable[Sequence[Any]]) -> list[Metric]:
+    """Return five series for each task. Histograms would take about forty more."""
+    labels = ("queue", "task")
+    attempts = CounterMetricFamily(
+        "alkstore_task_attempts",
+        "Number of the task's finished attempts, by outcome.",
+        labels=(*labels, "outcome"),
+    )
+    took = CounterMetricFamily(
+        "alkstore_task_run_seconds", "Total run time of the task's attempts.", labels=labels
+    )
+    waited = CounterMetricFamily(
+        "alkstore_task_wait_seconds", "Total wait time of the task's attempts.", labels=labels
+    )
+    for queue, task, *counts, took_ms, waited_ms in totals:
+        names = _label_values(queue, task)
+        for outcome, count in zip(_OUTCOMES, counts, strict=True):
+            attempts.add_metric([*names, outcome], int(count))
+        took.add_metric(names, took_ms / 1000)
+        waited.add_metric(names, waited_ms / 1000)
+    return [attempts, took, waited]
 
 
 def _buckets(counts: Sequence[Sequence[int]], bounds: range) -> list[tuple[str, float]]:

@@ -17,7 +17,7 @@ from prometheus_client.parser import text_string_to_metric_families
 
 import alkstore
 from tests.harness.server import free_port
-from tests.python.helpers.check_ins import check_in
+from tests.python.helpers.check_ins import check_in, check_in_tasks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
 from tests.python.helpers.outage import outage
@@ -95,6 +95,31 @@ def test_histograms_have_cumulative_buckets_and_counts(
     assert found["alkstore_handler_seconds_count"] == {("q",): 7}
     assert found["alkstore_wait_seconds_count"] == {("q",): 6}
     assert found["alkstore_attempts_total"][("q", "done")] == 7
+
+
+def test_task_counters_keep_rising_while_periods_are_merged(command, store, clock):
+    name = 'a"\\\n'
+    report = {"task": name, "done": 2, "failed": 1, "took": {33: 3}, "waited": {100: 3}}
+    for n, pause_s in enumerate((0, 7200, 2 * 86400, 5 * 86400, 5 * 86400), 1):
+        clock.advance(pause_s)
+        check_in_tasks(store, f"q/tenant={n}", report)
+        found = samples(command("metrics")[1])
+        assert found["alkstore_task_attempts_total"] == {
+            (name, "q", "done"): 2 * n,
+            (name, "q", "retried"): 0,
+            (name, "q", "failed"): n,
+        }
+        assert found["alkstore_task_run_seconds_total"] == {(name, "q"): 99 * n / 1000}
+        assert found["alkstore_task_wait_seconds_total"] == {(name, "q"): 300 * n / 1000}
+
+
+def test_the_total_of_an_unused_task_does_not_raise_another_counter(command, store, clock):
+    check_in_tasks(store, "q", {"task": "old", "failed": 1000})
+    clock.advance(9 * 86400)
+    check_in(store, "a", "q", 1, done=1)
+    check_in_tasks(store, "q", {"task": None, "done": 1})
+    counts = samples(command("metrics")[1])["alkstore_task_attempts_total"]
+    assert counts == {("", "q", "done"): 1, ("", "q", "retried"): 0, ("", "q", "failed"): 0}
 
 
 def test_an_empty_queue_without_workers_keeps_its_series(

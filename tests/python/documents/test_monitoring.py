@@ -9,12 +9,15 @@ from collections.abc import Iterator
 import psycopg
 import pytest
 import yaml
+from psycopg.conninfo import make_conninfo
 from psycopg.rows import dict_row
 
 import alkstore
+from alkstore.ops.connections import connect_views
+from alkstore.ops.metrics import read_metrics
 from tests.python.cli.test_metrics import Samples, samples
 from tests.python.documents.test_readme import BLOCK, ROOT, blocks, sessions
-from tests.python.helpers.check_ins import check_in
+from tests.python.helpers.check_ins import check_in, check_in_tasks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
 from tests.python.helpers.workers import execute
@@ -40,10 +43,20 @@ def test_the_commands_print_what_is_shown(
     assert job is not None
     job.fail("no space left on device")
     clock.advance(720)
-    [session] = sessions(*blocks(PAGE, "console"))
+    [session] = sessions(blocks(PAGE, "console")[0])
     program, *arguments = session.command.split()
     assert program == "alkstore"
     assert "".join(command(*arguments)[1:]).splitlines() == session.prints
+
+
+def test_the_tasks_command_prints_what_is_shown(command, store, clock):
+    receipt = {"task": "shop.receipt", "done": 196, "retried": 4, "waited": {12: 200}}
+    welcome = {"task": "shop.welcome", "done": 500, "took": {80: 500}, "waited": {12: 500}}
+    check_in_tasks(store, "emails", receipt | {"took": {40: 200}})
+    clock.advance(2 * 86400)
+    check_in_tasks(store, "emails", receipt | {"took": {160: 200}}, welcome)
+    [_, shown] = blocks(PAGE, "console")
+    assert "$ alkstore tasks\n" + command("tasks")[1] == shown
 
 
 def test_every_finding_is_explained() -> None:
@@ -87,6 +100,7 @@ def test_sql_exporter_gives_the_same_metrics(
     store.queue("emails").tenant("acme").enqueue(1)
     check_in(store, "b", "emails/tenant=acme", 1, done=2)
     check_in(store, "a", "emails", 8, busy=3, done=5, retried=1)
+    check_in_tasks(store, "emails", {"task": "send", "done": 5}, {"task": "(other)", "done": 1})
     ours = samples(command("metrics")[1])
     [configuration] = (c for c in map(yaml.safe_load, blocks(PAGE, "yaml")) if "collectors" in c)
     [collector] = configuration["collectors"]
@@ -100,6 +114,21 @@ def test_sql_exporter_gives_the_same_metrics(
                 for name, value in row.items():
                     theirs[*labels, *([name] if "value_label" in metric else [])] = float(value)
             assert theirs == ours[metric["metric_name"]]
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_role_that_cannot_read_task_activity_gets_the_other_metrics(store, target, monitoring):
+    def names():
+        with connect_views(make_conninfo(target, user=monitoring), "alkstore") as views:
+            return {metric.name for metric in read_metrics(views) if metric.samples}
+
+    check_in(store, "a", "q", 1, done=1)
+    check_in_tasks(store, "q", {"task": "send", "done": 1})
+    before = names()
+    with psycopg.connect(target) as owner:
+        owner.execute(f"REVOKE SELECT ON alkstore.task_activity FROM {monitoring}")
+    lost = {f"alkstore_task_{name}" for name in ("attempts", "run_seconds", "wait_seconds")}
+    assert before - names() - {"alkstore_findings"} == lost
 
 
 def test_every_metric_is_documented(command: Command, store: alkstore.Store) -> None:

@@ -23,3 +23,11 @@ def check_in(store: Store, worker_id: str, queue: str, handlers: int, **stats: A
                 for name, value in values.items()
             )
             tx.connection.execute(f"SELECT alkstore.check_in({placeholders})", [*values.values()])
+
+
+def check_in_tasks(store: Store, queue: str, *tasks: dict[str, Any]) -> None:
+    with store.transaction() as tx:
+        sql = "SELECT alkstore.check_in_tasks(%s, %s::text)"
+        if type(tx.connection).__module__.startswith("sqlite3"):
+            sql = "INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES (?, ?)"
+        tx.connection.execute(sql, (queue, json.dumps(tasks)))
