@@ -180,6 +180,10 @@ TOPICS = {
         "check_out": "check-in",
         "workers": "workers",
         "activity": "activity",
+        "check_in_tasks": "check-in-tasks",
+        "task_activity": "task-activity",
+        "task_stats": "task-stats",
+        "backlog_history": "backlog-history",
     },
     "Settings and version": {
         "payload_limit": "payload-limit",

@@ -128,6 +128,8 @@ SAVEPOINT alkstore_install;
 
 -- Worker check-ins
 .read sql/sqlite/ops/tables.sql
+.read sql/sqlite/ops/backlog_history.sql
+.read sql/sqlite/ops/check_in_tasks.sql
 .read sql/sqlite/ops/check_in.sql
 .read sql/sqlite/ops/check_out.sql
 
@@ -152,6 +154,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/consumers.sql
 .read sql/sqlite/ops/workers.sql
 .read sql/sqlite/ops/activity.sql
+.read sql/sqlite/ops/task_stats.sql
 .read sql/sqlite/ops/held_queues.sql
 .read sql/sqlite/ops/doctor/objects.sql
 .read sql/sqlite/ops/doctor/schedules.sql

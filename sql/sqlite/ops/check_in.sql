@@ -15,7 +15,7 @@
 --   INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, took)
 --   VALUES ('worker-1', 'emails', 8, 3, 21, '[0, 3, 18]');
 
--- Changes: __alkstore_activity and __alkstore_worker.
+-- Changes: __alkstore_activity, __alkstore_worker, __alkstore_backlog_sample and __alkstore_task_activity.
 CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
@@ -34,6 +34,8 @@ BEGIN
   INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
 
   INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog(queue, now)
+  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
 
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   VALUES (
@@ -50,7 +52,7 @@ END;
 
 -- Merges old activity into minute 0, and deletes workers that were last seen more than 60 seconds ago. Their rows are needed
 -- for that long, so that a worker is counted only once in each minute's `workers`. Finding them takes a scan of the table, so
--- only the first check-in of each minute does it.
+-- only the first check-in of each minute does it. That check-in also merges old task statistics and deletes old backlog samples.
 CREATE VIEW IF NOT EXISTS __alkstore_prune_check_ins(now) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_prune_check_ins_call INSTEAD OF INSERT ON __alkstore_prune_check_ins
@@ -62,6 +64,12 @@ BEGIN
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
   DELETE FROM __alkstore_worker
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
+  INSERT INTO __alkstore_merge_tasks(now, n)
+  SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
+  INSERT INTO __alkstore_delete_sample(queue, sampled_at)
+  SELECT queue, sampled_at FROM __alkstore_backlog_sample INDEXED BY __alkstore_backlog_sample_age
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND sampled_at < NEW.now - 691200
+  LIMIT 1000;
 END;
 
 -- Raises AK003 unless `count` is a whole number from 0 to 2147483647.

@@ -92,6 +92,8 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_place": (_EVENTS, {}),
     "_consumer": ("__alkstore_consumer", {}),
     "_activity": (_ACTIVITY, {}),
+    "_task_activity": ("__alkstore_task_activity", {}),
+    "_backlog_sample": ("__alkstore_backlog_sample", {}),
 }
 # SQLite expressions that convert a value to PostgreSQL's input syntax, by type OID.
 _CONVERSIONS = {
