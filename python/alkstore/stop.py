@@ -149,17 +149,6 @@ def stop_on_signals(stop: StopToken, *signals: int, exits: bool = False) -> None
         signal.signal(number, handle)
 
 
-@contextmanager
-def restoring_signals() -> Iterator[None]:
-    """Undo `stop_on_signals` at the end of the block."""
-    handlers = {number: signal.getsignal(number) for number in _SIGNALS + _HANGUP}
-    try:
-        yield
-    finally:
-        for number, handler in handlers.items():
-            signal.signal(number, signal.SIG_DFL if handler is None else handler)
-
-
 def token_or_default(stop: StopToken | None) -> StopToken:
     """Validate a `stop` argument. None becomes a token that is never set."""
     if stop is None:

@@ -109,6 +109,11 @@ class AppRound(FaultInjector):
             prefix, counts = self.prefix, "total, remaining, succeeded, dead, cancelled"
             return {
                 "schedules": dict(driver.run(f"SELECT name, paused FROM {prefix}schedule_status")),
+                "task_activity": driver.run(  # Before the changes, which must include its claims.
+                    "SELECT queue, task, runs, CAST(took AS text), CAST(waited AS text) "
+                    f"FROM {prefix}task_activity"
+                ),
+                "loses_replies": self.engine == "postgres",
                 "changes": driver.run("SELECT * FROM changes ORDER BY number"),
                 "records": driver.history(),
                 "dead": [job["job_id"] for job in all_jobs(driver) if job["state"] == "dead"],

@@ -16,6 +16,7 @@ from alkstore import Limit
 from tests.model.tenants import base_queue, is_tenant
 from tests.torture import (
     audit_app_batches,
+    audit_app_counts,
     audit_app_erasure,
     audit_app_status,
     audit_app_stops,
@@ -53,7 +54,7 @@ REQUIRED = (
     "debounced jobs that waited", "claims of the last slot", "seconds at the rate limit",
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
     "claims of the last shared slot", *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
-    *audit_app_status.REQUIRED, *audit_app_stops.REQUIRED,
+    *audit_app_status.REQUIRED, *audit_app_stops.REQUIRED, *audit_app_counts.REQUIRED,
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -310,5 +311,5 @@ CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
     *audit_app_batches.CHECKS, audit_app_erasure.check_erasures, *audit_app_status.CHECKS,
-    *audit_app_stops.CHECKS,
+    *audit_app_stops.CHECKS, audit_app_counts.check_task_counts,
 )  # fmt: skip

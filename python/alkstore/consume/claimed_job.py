@@ -45,7 +45,10 @@ class ClaimedJob:
         self.visibility_s = (job.claim_expires_at - job.claimed_at).total_seconds()
         self._heartbeat_s = self.visibility_s / 3
         self.lost = False  # True once the claim is known to be invalid, or has been given up
-        self.started_at = requested_at  # updated by start()
+        self.task = ""  # the name in the statistics
+        # start() updates the last two, and an executor sets `called_at` when it calls the handler.
+        self._requested_at = self.started_at = self.called_at = requested_at
+        self.returned_at = 0.0  # set by an executor that sees the handler end
         self.renewed(requested_at)
 
     def __str__(self) -> str:
@@ -69,7 +72,7 @@ class ClaimedJob:
         now = time.monotonic()
         if self.lost or now >= self.deadline:
             return False
-        self.started_at = now
+        self.started_at = self.called_at = now
         self.activity.busy += 1
         return True
 
@@ -88,8 +91,10 @@ class ClaimedJob:
         if call in ("ack", "release"):
             call = job._settled_by or call
         if call != "release":
-            run_ms = int(1000 * (time.monotonic() - self.started_at))
-            self.activity.finished.append((call, job.claimed_at, job.run_at, run_ms))
+            run_ms = int(1000 * ((self.returned_at or time.monotonic()) - self.called_at))
+            held_ms = int(1000 * (self.called_at - self._requested_at))
+            attempt = call, job.claimed_at, job.run_at, run_ms, job.created_at, held_ms, self.task
+            self.activity.finished.append(attempt)
 
 
 def same_outcome(outcome: str, claims: Collection[ClaimedJob]) -> Settlements:

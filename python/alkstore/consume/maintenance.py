@@ -26,6 +26,9 @@ _JOIN_TIMEOUT_S = 1.0  # how long a shutdown waits for the last check-in
 _MS = timedelta(milliseconds=1)
 _MAX_BUFFERED = 1_000_000  # limits memory if the maintenance thread hangs in a call
 
+# call, claimed_at, run_at, run time in ms, created_at, ms from the claim to the handler, task
+_Attempt = tuple[str, datetime, datetime, int, datetime, int, str]
+
 
 class Maintenance:
     """A context manager that runs the maintenance thread of one worker or consume() loop.
@@ -193,8 +196,7 @@ class QueueActivity:
 
     def __init__(self) -> None:
         self.busy = 0  # handlers that are running a job of this queue
-        # (call, claimed_at, run_at, run time in ms). Entries are discarded until enable().
-        self.finished: deque[tuple[str, datetime, datetime, int]] = deque(maxlen=0)
+        self.finished: deque[_Attempt] = deque(maxlen=0)  # discards entries until enable()
         self.calls: Counter[str] = Counter()
         self.wait_times: Counter[int] = Counter()  # by histogram bucket
         self.run_times: Counter[int] = Counter()
@@ -203,16 +205,15 @@ class QueueActivity:
         """Start keeping finished attempts."""
         self.finished = deque(maxlen=_MAX_BUFFERED)
 
-    def aggregate(self) -> None:
-        """Move the entries of `finished` into the counters."""
-        if not self.finished:
-            return
+    def aggregate(self) -> Counter[_Attempt]:
+        """Move the entries of `finished` into the counters, and return them."""
         # At high rates most entries are equal, so they are counted first.
         finished = Counter([self.finished.popleft() for _ in range(len(self.finished))])
-        for (call, claimed_at, run_at, run_ms), number in finished.items():
+        for (call, claimed_at, run_at, run_ms, _, _, _), number in finished.items():
             self.calls[call] += number
             self.wait_times[_bucket((claimed_at - run_at) // _MS)] += number
             self.run_times[_bucket(run_ms)] += number
+        return finished
 
     def check_in(self, worker_id: str, queue: str, handlers: int) -> CheckIn:
         """Return the arguments of a check-in that reports the aggregated counts."""

@@ -45,6 +45,7 @@ from .declarations import (
 )
 from .execution import execute, find_task
 from .lifespans import project_lifespan
+from .producer import name_of
 from .signals import has_finished_receivers
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
 from .unfinished import (
@@ -158,16 +159,17 @@ def _load_in_child(
 
 def route(job: JobHandle[Any], report: Callable[..., None] = report_overdue) -> Route:
     if is_timer_job(job):
-        return Route(run_timer_job)
+        return Route(run_timer_job)._named("(timer)")
     if is_notice(job):
         if job.queue == SIGNAL_QUEUE and declared_settings.hook is None:
-            return Route(report_notice)
+            return Route(report_notice)._named("(task_finished)")
         hook = hook_function(declared_settings.hook, job)
-        return Route(partial(_run_async if is_async(hook) else _run, execute_hook, hook))
+        run = partial(_run_async if is_async(hook) else _run, execute_hook, hook)
+        return Route(run)._named("(on_dead)")
     task = find_task(job)
     found = Route(_handler_of(task), call_timeout_s(job) or getattr(task, "timeout_s", None))
     found._on_killed = partial(report, task)
-    return found
+    return found._named(name_of(task))
 
 
 def _handler_of(task: Any) -> Callable[[JobHandle[Any]], Any]:

@@ -58,6 +58,7 @@ class AppWorker(Worker[Any]):
         handlers = dict.fromkeys(served, lookup)
         super().__init__(application.store, handlers, **options)
         self._also_swept = application.settings.swept(application.queues, handlers)
+        self._default_task = "(unknown)"  # so that names from payloads cannot displace real ones
         self._application = application
         self._scheduler = scheduler
         self._scheduler_errors: list[Exception] = []

@@ -15,12 +15,12 @@ from typing import Any
 from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
 from ..ops.http import serving
-from ..stop import StopToken, restoring_signals, stop_on_signals
+from ..stop import StopToken, stop_on_signals
 from ..worker import Worker
 from . import reload
 from .application import Application, AppWorker, FindRoute
 from .options import Options, configure_logging, flush_each_line
-from .termination import fork_if_process_1, limit_wait_at_exit
+from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals
 
 log = logging.getLogger("alkstore")
 

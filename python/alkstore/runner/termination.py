@@ -8,13 +8,26 @@ import os
 import signal
 import sys
 import threading
-from contextlib import suppress
+from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import NoReturn
 
 from ..engines.wakeup import Wakeup
+from ..stop import _HANGUP, _SIGNALS
 
 log = logging.getLogger("alkstore")
+
+
+@contextmanager
+def restoring_signals() -> Iterator[None]:
+    """Undo `stop_on_signals` at the end of the block."""
+    handlers = {number: signal.getsignal(number) for number in _SIGNALS + _HANGUP}
+    try:
+        yield
+    finally:
+        for number, handler in handlers.items():
+            signal.signal(number, signal.SIG_DFL if handler is None else handler)
 
 
 def fork_if_process_1() -> None:

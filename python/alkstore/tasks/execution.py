@@ -53,14 +53,15 @@ def route(
     """Choose the handler for a job. Raises Fail if malformed, and Snooze or Retry if unknown."""
     check_django_connections()
     if is_timer_job(job):
-        return Route(run_timer_job)
+        return Route(run_timer_job)._named("(timer)")
     if is_notice(job):
-        return _hook_route(hook_function(settings.hook, job), partial(_signature, tasks))
+        hook = hook_function(settings.hook, job)
+        return _hook_route(hook, partial(_signature, tasks))._named("(on_dead)")
     name = task_name(job)
     if (found := cache.get(name)) is None:
         if name not in tasks:
             raise unknown_task(job, name, "the worker's app has no task with this name")
-        found = cache[name] = _route_of(tasks[name], tasks)
+        found = cache[name] = _route_of(tasks[name], tasks)._named(tasks[name].name)
     return found._with_timeout(timeout_s) if (timeout_s := call_timeout_s(job)) else found
 
 

@@ -17,7 +17,6 @@ from operator import attrgetter
 from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimers, Reply
-from ..consume.maintenance import Maintenance
 from ..consume.rotation import ROTATION_S, Claimer
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
@@ -35,6 +34,7 @@ from .outcomes import Outcome, encode, outcome_of_failure
 from .shares import divide
 from .state import Caller, Settings, Shutdown
 from .sweeper import Sweeper
+from .task_reports import TaskMaintenance
 from .time_limits import TimeLimits
 
 log = logging.getLogger("alkstore")
@@ -142,7 +142,7 @@ class Dispatcher:
                 return
             stack.enter_context(self._claimers.subscribed())
             if settings.check_in or self._sweeper:
-                maintenance = Maintenance(
+                maintenance = TaskMaintenance(
                     engine,
                     session,
                     settings.worker_id,
@@ -151,6 +151,7 @@ class Dispatcher:
                     check_in=settings.check_in,
                     sweep=self._sweeper.step if self._sweeper else None,
                     is_stuck=self._health.problem,
+                    default_task=settings._default_task,
                 )
                 stack.enter_context(maintenance)
             yield self._burst.start(session) if settings.burst else session
@@ -232,6 +233,7 @@ class Dispatcher:
             return
         for claimed in self._in_flight.start_jobs():
             route = self._routes.find(claimed.job)
+            claimed.task = route._task
             executor = self._executors[route._is_async]
             if route.timeout_s is not None and not executor.always_ends_handlers:
                 self._time_limits.started(claimed, route, executor)

@@ -25,17 +25,22 @@ class Route:
     # Called in the worker's process, with the job and the cause, if a child ends during the job
     # or an overdue handler is abandoned. It must not block.
     _on_killed: Callable[[JobHandle[Any], BaseException], object] | None = None
+    _task = ""  # the name in the statistics
 
     def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:
         self.handler: Any = validate_handler(handler)
         self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
         self._is_async = is_async(handler)
 
+    def _named(self, task: str) -> Route:
+        self._task = task
+        return self
+
     def _with_timeout(self, timeout_s: float) -> Route:
         """Return a copy. Inspecting the handler again would cost as much as a short job."""
         copy = object.__new__(Route)
         copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async
-        copy._on_killed = self._on_killed
+        copy._on_killed, copy._task = self._on_killed, self._task
         return copy
 
 

@@ -43,6 +43,7 @@ class Settings(Protocol):
     timeout_s: float | None
     worker_id: str
     check_in: bool
+    _default_task: str  # the name in the statistics if a job's route has none
     sweep_s: float | None
     _also_swept: list[str]  # queues to sweep even if the worker does not serve them
     tracebacks: bool

@@ -242,7 +242,7 @@ def test_wait_times_are_recorded_in_a_histogram(store: Store, engine: str, clock
 def test_a_duration_is_counted_in_the_right_histogram_bucket(ms: int, place: int) -> None:
     counters = QueueActivity()
     counters.enable()
-    counters.finished.append(("ack", START, START, ms))
+    counters.finished.append(("ack", START, START, ms, START, 0, ""))
     counters.aggregate()
     assert _histogram(counters.run_times) == [0] * (place - 1) + [1]
 

@@ -39,7 +39,7 @@ class CheckIns:
         monkeypatch.setattr(store._calls, "check_in", recorded)
 
     def finish_job(self, queue: str) -> None:
-        self._activity[queue].finished.append(("ack", START, START, 1))
+        self._activity[queue].finished.append(("ack", START, START, 1, START, 0, ""))
 
     def send(self) -> float:
         self._maintenance._aggregate()

@@ -36,6 +36,7 @@ from django.test import override_settings
 from django_tasks import signals, task
 
 from alkstore import Fail, Retry
+from alkstore.consume import maintenance
 from alkstore.django import framework, store
 from alkstore.django.tasks import current_job, on_dead, task_options
 
@@ -160,7 +161,12 @@ def hooks():
         work.enqueue(kind)
     async_work.enqueue("async")
     store.queue("default").enqueue({"task": "__main__.work", "args": ["by path"]})
+    maintenance._JOIN_TIMEOUT_S = 60
     run_worker()
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT task, runs FROM alkstore_task_stats WHERE span = 'day' ORDER BY 1")
+        for name, runs in cursor.fetchall():
+            record("runs", name, str(runs))
 
 
 def stops():

@@ -65,6 +65,7 @@ def check_hooks(events: dict[str, Any]) -> None:
     assert events["inside"] == ["sync lifespan, async lifespan, async middleware, ada"] * 2
     assert events["left"] == ["async", "sync"]
     assert events["middleware"] == ["stable, Fail"]
+    assert events["runs"] == ["(task_finished), 1", "__main__.async_work, 1", "stable, 4"]
     assert sorted(events["finished"]) == ["async", "by path", "fails, Fail", "handled", "sync"]
 
 

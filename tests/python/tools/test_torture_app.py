@@ -17,6 +17,7 @@ from tests.torture.app_changes import Change, mark, start_logging
 from tests.torture.app_history import AppHistory
 from tests.torture.app_tasks import DECLARED_SCHEDULE, TICK, Plan
 from tests.torture.audit_app import REQUIRED, audit, unexercised
+from tests.torture.audit_app_counts import check_task_counts
 from tests.torture.audit_schedules import check_schedules
 from tests.torture.database import open_driver
 from tests.torture.journal import Call
@@ -603,3 +604,24 @@ def test_faults_of_time_limits_cleanup_and_the_memory_limit_are_found() -> None:
         "attempt 1 of job 2 (b) timed out without cleaning up",
         "loop1.7 started job 1 above the memory limit",
     ]
+
+
+@pytest.mark.parametrize(
+    ("task", "runs", "durations", "loses_replies", "findings"),
+    [
+        ("sync", 1, 1, False, 0),
+        ("sync", 2, 2, False, 1),
+        ("sync", 2, 2, True, 0),
+        ("sync", 2, 1, True, 1),
+        ("(unknown)", 1, 1, True, 1),
+    ],
+)
+def test_task_statistics_must_match_the_claims(
+    task: str, runs: int, durations: int, loses_replies: bool, findings: int
+) -> None:
+    script, histogram = Script(), json.dumps({"8": durations})
+    script.enqueue("a")
+    script.complete(1)
+    script.final["task_activity"] = [("open", task, runs, histogram, histogram)]
+    history = AppHistory(script.calls, {**script.final, "loses_replies": loses_replies})
+    assert len([*check_task_counts(history, Counter())]) == findings

@@ -120,6 +120,7 @@ class InProcessExecutor(Executor):
         If the handler forked, its child returns here too. The job belongs to the parent, so the
         child exits instead of reporting.
         """
+        claimed.returned_at = time.monotonic()
         if os.getpid() != self._pid:
             exit_forked_child(claimed, error)
         if error is None and claimed.job._was_rejected:

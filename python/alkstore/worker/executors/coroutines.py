@@ -258,6 +258,7 @@ class CoroutineExecutor(InProcessExecutor):
             self._refuse(claimed)
             return
         owner.set((claimed, self._threads))
+        claimed.called_at = time.monotonic()
         try:
             if route.timeout_s is None:
                 check_result(await route.handler(claimed.job))

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import sys
 import threading
+import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -97,6 +98,7 @@ class ThreadExecutor(InProcessExecutor):
             if self._jobs and not self._is_waking:
                 self._wake_thread()
             self._thread_ids[claimed] = thread_id
+            claimed.called_at = time.monotonic()
             try:
                 check_result(self._context.copy().run(route.handler, claimed.job))
             except BaseException as error:  # even sys.exit() fails only the job

@@ -338,6 +338,7 @@ class Slot:
         claimed = submission.claimed
         if self._must_stop(submission):
             return Outcome(claimed, "release")
+        claimed.called_at = time.monotonic()
         try:
             child.send(encode_job(claimed.job))
         except MemoryError:
@@ -405,6 +406,7 @@ class Slot:
                 if (reason := reason or "timeout") == "timeout":
                     child.dump_stacks()
                 child.kill()
+        submission.claimed.returned_at = time.monotonic()
         if child.is_interrupted:  # its state is unknown, and its threads and subprocesses run on
             child.request_exit()
             kill_at = min(kill_at, self.exit_deadline(time.monotonic()))

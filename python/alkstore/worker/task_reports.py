@@ -1,0 +1,155 @@
+"""Statistics by task, which a worker sends after each check-in."""
+
+from __future__ import annotations
+
+import json
+import time
+from collections import Counter, defaultdict
+from collections.abc import Iterator
+from datetime import timedelta
+from typing import Any
+
+from ..calls import Call, Calls, batches, sqlite
+from ..consume.maintenance import Maintenance
+from ..engines.interface import Session
+from ..errors import Busy, StoreClosed, Unavailable
+
+# The limits of the contract's [check-in-tasks] clause. One more entry is left for "(other)".
+_MAX_NAMES = 255
+_MAX_NAME_CHARACTERS = 200
+
+_TASKS_PER_STATEMENT = 100  # on SQLite, where the statement holds the write lock
+_REFUSED_PAUSE_S = 600.0  # each refused call adds a line to the server's log
+_OUTCOMES = {"ack": "done", "retry": "retried", "fail": "failed"}
+_MS = timedelta(milliseconds=1)
+
+
+class TaskMaintenance(Maintenance):
+    """Adds `check_in_tasks` to the maintenance thread.
+
+    The call has its own counters and statements, so that neither it nor `check_in` is repeated or
+    left out when the other fails. Attempts whose route names no task count as `default_task`.
+    """
+
+    def __init__(self, *arguments: Any, default_task: str = "", **options: Any) -> None:
+        super().__init__(*arguments, **options)
+        self._default_task = default_task
+        self._unsent: dict[str, dict[str, _Counts]] = defaultdict(lambda: defaultdict(_Counts))
+        self._refused_until = 0.0
+        self._task_failure_logged = False
+
+    def _aggregate(self) -> None:
+        for queue, activity in self._activity.items():
+            if not activity.finished:
+                continue
+            tasks = self._unsent[queue]
+            for attempt, number in activity.aggregate().items():
+                call, claimed_at, run_at, run_ms, created_at, held_ms, task = attempt
+                task = task or self._default_task
+                if task not in tasks and len(tasks) >= _MAX_NAMES:
+                    task = "(other)"
+                # The database's times are whole seconds, and run_at may have been backdated.
+                queued_ms = max(0, (claimed_at - max(run_at, created_at)) // _MS)
+                tasks[task].add(call, max(0, run_ms), queued_ms + held_ms, number)
+
+    def _check_in(self, session: Session) -> float:
+        interval_s = super()._check_in(session)
+        if not self._stopping:
+            self._report_tasks(session)
+        return interval_s
+
+    def _check_out(self, session: Session) -> None:
+        super()._check_out(session)  # first, because a shutdown waits only briefly
+        self._report_tasks(session)
+
+    def _report_tasks(self, session: Session) -> None:
+        if not self._unsent or time.monotonic() < self._refused_until:
+            return
+        errors: list[Exception] = []
+        sent_any = previous_failed = False
+        for reports in self._task_batches(session.calls):
+            started_at = time.monotonic()
+            try:
+                session.execute(check_in_tasks(session.calls, reports))
+            except StoreClosed:
+                raise
+            except Exception as error:
+                self._report_task_failure(list(reports), error)
+                errors.append(error)
+                if previous_failed:  # the cause is probably not the queue
+                    break
+                previous_failed = True
+            else:
+                sent_any, previous_failed = True, False
+                for queue in reports:
+                    del self._unsent[queue]
+                if self._unsent:
+                    time.sleep(batches.pause_after(session.calls, time.monotonic() - started_at))
+        if not errors:
+            self._task_failure_logged = False
+        elif not sent_any and not isinstance(errors[-1], Busy | Unavailable):
+            self._refused_until = time.monotonic() + _REFUSED_PAUSE_S
+
+    def _task_batches(self, calls: Calls) -> Iterator[dict[str, str]]:
+        """Yield the `tasks` arguments by queue, grouped by statement."""
+        batch, size = {}, 0
+        for queue, tasks in list(self._unsent.items()):
+            entries = [counts.entry(task) for task, counts in tasks.items()]
+            batch[queue] = json.dumps(entries, ensure_ascii=False)
+            size += len(entries)
+            if size >= _TASKS_PER_STATEMENT or calls is not sqlite:
+                yield batch
+                batch, size = {}, 0
+        if batch:
+            yield batch
+
+    def _report_task_failure(self, queues: list[str], error: Exception) -> None:
+        """Try these queues last next time. Drop a refused report, which might never be accepted."""
+        for queue in queues:
+            tasks = self._unsent.pop(queue)
+            if isinstance(error, Busy | Unavailable):
+                self._unsent[queue] = tasks
+        self._task_failure_logged = (
+            self._task_failure_logged
+            or self._failure_logged
+            or self._log_throttled(
+                "queue %r: check-in failed: %s; jobs are not affected", queues[0], error
+            )
+        )
+
+
+def check_in_tasks(calls: Calls, reports: dict[str, str]) -> Call[object]:
+    """PostgreSQL takes one queue, because a statement through a router is not atomic."""
+    if calls is sqlite:
+        sql = """
+            INSERT INTO alkstore_check_in_tasks(queue, tasks)
+            SELECT value ->> 0, value ->> 1 FROM json_each(?)"""
+        return Call(sql, (json.dumps([*reports.items()], ensure_ascii=False),), list)
+    [values] = reports.items()
+    return Call("SELECT alkstore.check_in_tasks($1::text, $2::text)", values, list)
+
+
+class _Counts:
+    """The unsent attempts of one task. Rounding keeps a histogram below 200 keys."""
+
+    def __init__(self) -> None:
+        self._sums: Counter[str] = Counter()
+        self._took: Counter[int] = Counter()
+        self._waited: Counter[int] = Counter()
+
+    def add(self, call: str, took_ms: int, waited_ms: int, number: int) -> None:
+        self._sums[_OUTCOMES[call]] += number
+        self._sums["took_ms"] += took_ms * number
+        self._sums["waited_ms"] += waited_ms * number
+        self._took[_rounded(took_ms)] += number
+        self._waited[_rounded(waited_ms)] += number
+
+    def entry(self, task: str) -> dict[str, object]:
+        name = task[:_MAX_NAME_CHARACTERS].replace("\0", "?").encode(errors="replace").decode()
+        return {"task": name, "took": self._took, "waited": self._waited, **self._sums}
+
+
+def _rounded(ms: int) -> int:
+    """Round half up to three significant bits, as the database does."""
+    step = 1 << max(0, ms.bit_length() - 3)
+    return (ms + step // 2) // step * step
