@@ -15,14 +15,14 @@ from typing import Any
 from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
 from ..ops.http import serving
-from ..stop import StopToken, restoring_signals, stop_on_signals
+from ..stop import StopToken, stop_on_signals
 from ..worker import Worker
 from ..worker.log_escapes import escape_controls
 from . import reload
 from .application import Application, AppWorker, FindRoute
 from .logs import configure_logging
 from .options import Options, flush_each_line
-from .termination import fork_if_process_1, limit_wait_at_exit
+from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals
 
 log = logging.getLogger("alkstore")
 
