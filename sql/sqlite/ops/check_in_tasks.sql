@@ -114,7 +114,9 @@ BEGIN
           SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
           FROM json_each(NEW.waited) WHERE value > 0)
         GROUP BY rounded))
-  WHERE queue = NEW.queue AND task = NEW.task AND period_s = NEW.period_s AND started_at = NEW.started_at;
+  WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
+    WHERE queue = NEW.queue AND task = NEW.task AND period_s = NEW.period_s AND started_at = NEW.started_at);
 END;
 
 -- Merges up to `n` old rows of any queue. A longer period is formed only once all of it is old enough, so that it does not widen
@@ -136,7 +138,7 @@ BEGIN
   LIMIT NEW.n;
 END;
 
--- Moves the row `id` into a period of length `period_s`. A name that has only its total left frees its place.
+-- Moves the row `id` into a period of length `period_s`.
 CREATE VIEW IF NOT EXISTS __alkstore_merge_task_period(id, queue, task, period_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_merge_task_period_call INSTEAD OF INSERT ON __alkstore_merge_task_period
@@ -149,6 +151,7 @@ BEGIN
   INSERT INTO __alkstore_free_task_name(queue, task) VALUES (NEW.queue, NEW.task);
 END;
 
+-- Moves a task's total to '(other)' if it is the task's only row.
 CREATE VIEW IF NOT EXISTS __alkstore_free_task_name(queue, task) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_free_task_name_call INSTEAD OF INSERT ON __alkstore_free_task_name
@@ -157,6 +160,7 @@ WHEN NEW.task <> '(other)' AND NOT EXISTS (
 BEGIN
   INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
   SELECT queue, '(other)', 0, 0, done, retried, failed, took_ms, waited_ms, took, waited
-  FROM __alkstore_task_activity WHERE queue = NEW.queue AND task = NEW.task AND period_s = 0 AND started_at = 0;
-  DELETE FROM __alkstore_task_activity WHERE queue = NEW.queue AND task = NEW.task AND period_s = 0 AND started_at = 0;
+  FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task;
+  DELETE FROM __alkstore_task_activity WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task);
 END;

@@ -507,3 +507,22 @@ def test_a_moved_batch_runs_to_its_end(
             (1, ["cancelled", "dead"]),
         ]
         assert execute(new, "SELECT * FROM alkstore.child_jobs") == []
+
+
+def test_task_statistics_and_backlog_samples_are_moved(capsys, sqlite_path, pg_url):
+    with alkstore.open(sqlite_path) as file, alkstore.open(pg_url):
+        file.queue("q").enqueue(1)
+    tasks = '[{"task": "a", "done": 2, "took": {"41": 2}}]'
+    report = f"INSERT INTO alkstore_check_in_tasks VALUES ('q', '{tasks}')"
+    with closing(sqlite3.connect(sqlite_path)) as connection:
+        connection.executescript(f"""
+            {report}; UPDATE __alkstore_task_activity SET started_at = 300; {report};
+            INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1)""")
+    assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
+    activity = "SELECT task, period_s, took_ms, took FROM alkstore.task_activity ORDER BY 2"
+    with alkstore.open(pg_url) as server:
+        assert execute(server, activity) == [
+            ("a", 300, 82, {"40": 2}),
+            ("(other)", None, 82, {"40": 2}),
+        ]
+        assert execute(server, "SELECT ready, capped FROM alkstore.backlog_history") == [(1, False)]

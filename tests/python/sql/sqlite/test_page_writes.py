@@ -114,8 +114,8 @@ def test_each_call_writes_the_expected_number_of_pages(journal_mode: str, tmp_pa
         "release": 3 + first,
         "fail": 5 + first,  # includes the two indexes that list dead jobs
         "cancel": 2 + first,
-        # the worker, the minute
-        "check-in": 2 + first,
+        # the worker, the minute, and once in five minutes the backlog sample and its index
+        "check-in": 4 + first,
     }
 
 
@@ -140,7 +140,7 @@ def test_a_long_payload_is_not_rewritten_when_its_job_changes(
         # The payload's leaf, the first page, and the list of free pages.
         "ack": 7,
         "cancel": 7,
-        "check-in": 2 + first,
+        "check-in": 4 + first,
     }
 
 
