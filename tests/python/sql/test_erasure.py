@@ -16,6 +16,8 @@ on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 ACME = "q/tenant=acme"
 # These hold only a position, or are empty between calls.
 NOT_POPULATED = ("_sweep_mark", "_deletion_scan", "alkstore_enqueue")
+# These hold only the names of base queues.
+BASE_ONLY = ("_task_activity", "_backlog_sample")
 
 
 @pytest.mark.parametrize(("tenant", "n"), [("acme", 1000), ('acme%_*"\\\n\x1fé/tenant=x', 1)])
@@ -32,7 +34,7 @@ def test_no_table_keeps_the_name_or_a_payload(store, target, tenant, n):
     assert filled >= {
         table
         for table, columns, _ in dump(target)
-        if {"queue", "tenant"} & {*columns} and not table.endswith(NOT_POPULATED)
+        if {"queue", "tenant"} & {*columns} and not table.endswith(NOT_POPULATED + BASE_ONLY)
     }
     while not (result := step(store, tenant, n))[1]:
         assert result[0] == n

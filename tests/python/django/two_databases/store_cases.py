@@ -179,6 +179,15 @@ class Flush(TransactionTestCase):
             claim = "SELECT alkstore.claim_with_capacity('many', 'w', 2, 1, true, 'i', 1)"
             calendar = "SELECT alkstore.set_schedule('yearly', 'c', 'q', '1', '{3000-01-01}')"
         connection.cursor().execute(calendar)
+        for name, columns, values in (
+            ("check_in", "worker_id, queue, handlers", "'w', 'q', 1"),
+            ("check_in_tasks", "queue, tasks", """'q', '[{"task": "a"}]'"""),
+        ):
+            connection.cursor().execute(
+                f"INSERT INTO alkstore_{name}({columns}) VALUES ({values})"
+                if connection.vendor == "sqlite"
+                else f"SELECT alkstore.{name}({values})"
+            )
         assert queue.add_children(queue.enqueue("parent"), queue.name, [queue.enqueue("child")])
         store.queue("many").enqueue_batch([1, 2], max_attempts=1)
         connection.cursor().execute(claim)  # Leaves a receipt, and on SQLite a stopped_by.
