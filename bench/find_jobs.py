@@ -20,7 +20,8 @@ from statistics import median
 import alkstore
 from alkstore.ops.completed_jobs import find_completed
 from alkstore.ops.connections import connect_views
-from alkstore.ops.job_search import JobFilter, find_jobs
+from alkstore.ops.job_filter import JobFilter
+from alkstore.ops.job_search import find_jobs
 from alkstore.ops.views import Views
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases

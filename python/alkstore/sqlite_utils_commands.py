@@ -16,7 +16,8 @@ from .engines.installers import SCHEMA_VERSION
 from .errors import AlkstoreError
 from .ops.connections import connect_views
 from .ops.durations import duration
-from .ops.job_search import JobFilter, find_pages
+from .ops.job_filter import JobFilter
+from .ops.job_search import find_pages
 from .ops.timestamps import timestamp
 from .store import open as open_store
 from .store import run_installer

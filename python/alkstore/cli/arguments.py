@@ -164,7 +164,7 @@ def selected_job(options: argparse.Namespace) -> tuple[str | None, int]:
 
 
 def parse_limit(text: str) -> int:
-    if text.isdecimal() and 0 < int(text) < 2**31:
+    if text.strip().isdecimal() and 0 < int(text) < 2**31:
         return int(text)
     raise ArgumentTypeError(
         f"invalid limit {text!r}: expected a whole number from 1 to {2**31 - 1}"

@@ -6,7 +6,8 @@ import argparse
 from collections.abc import Sequence
 
 from ..errors import InvalidOption
-from ..ops.job_search import JobFilter
+from ..ops.job_filter import JobFilter
+from ..ops.timestamps import past_time, to_unix
 from .arguments import add_queue, describe_queue, queue_name
 from .errors import UsageError
 
@@ -34,7 +35,17 @@ def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence
     command.add_argument("--id", type=int, metavar="ID", help="select the job with this ID")
     for name, (metavar, help_text) in _TEXT_FILTERS.items():
         command.add_argument(f"--{name}", metavar=metavar, help=help_text)
-    command.set_defaults(usage_error=command.error, spans_queues=True)
+    command.set_defaults(usage_error=command.error, spans_queues=True, since=None, before=None)
+
+
+def add_period(command: argparse.ArgumentParser, event: str = "died") -> None:
+    for name, relation in (("since", "at or after"), ("before", "before")):
+        command.add_argument(
+            f"--{name}",
+            type=past_time,
+            metavar="TIME",
+            help=f"select jobs that {event} {relation} TIME, which may be an age such as 2h",
+        )
 
 
 def given_filters(options: argparse.Namespace) -> set[str]:
@@ -47,12 +58,14 @@ def given_filters(options: argparse.Namespace) -> set[str]:
         # It would match every job, and is usually an unset shell variable.
         if getattr(options, name) == "":
             raise UsageError(f"--{name} is empty: give it a value, or omit the option")
-    names = ("condition", "id", *_TEXT_FILTERS)
+    names = ("condition", "id", "since", "before", *_TEXT_FILTERS)
     return {name for name in names if getattr(options, name) is not None}
 
 
-def job_filter(options: argparse.Namespace, condition: str | None, error: str | None) -> JobFilter:
-    """Return the filter of a command line. The commands differ in these two criteria."""
+def job_filter(
+    options: argparse.Namespace, condition: str | None, error: str | None, now: int
+) -> JobFilter:
+    """Return the filter of a command line. The commands differ in the condition and the error."""
     try:
         return JobFilter(
             queue=None if options.all_queues else queue_name(options),
@@ -63,6 +76,8 @@ def job_filter(options: argparse.Namespace, condition: str | None, error: str | 
             job_id=options.id,
             payload=options.payload,
             error=error,
+            since=to_unix(options.since, now),
+            before=to_unix(options.before, now),
         )
     except InvalidOption as invalid:
         raise UsageError(str(invalid)) from invalid

@@ -14,7 +14,7 @@ from difflib import get_close_matches
 
 from ..calls.arguments import queue_argument
 from ..ops.formatting import printable
-from ..ops.job_search import has_tenants
+from ..ops.job_order import has_tenants
 from ..ops.views import base_queue
 from .arguments import describe_queue, open_views, queue_as_arguments, queue_name
 from .errors import expected_errors

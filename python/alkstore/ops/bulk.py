@@ -23,9 +23,10 @@ from ..errors import InvalidOption
 from ..outbox import Outbox
 from ..queue import Queue
 from ..store import Store
-from .dead_jobs import retrying
+from .dead_jobs import in_range, retrying, scan
 from .job_batches import has_batches, parents_among
-from .job_search import JobFilter, find_pages
+from .job_filter import JobFilter
+from .job_search import find_pages
 from .views import COUNTS, Views
 
 T = TypeVar("T")
@@ -148,17 +149,17 @@ def _reschedulable(timing: Timing) -> Sequence[str]:
     return ("delayed",) if timing == RUN_NOW else PENDING
 
 
-def dead_ids(
-    views: Views, filter: JobFilter, last_error: str, died_before: int | None
-) -> Iterator[int]:
-    """Yield the matching dead jobs that have a text in their last_error and died before a time."""
-    if filter.queue is not None and filter == JobFilter(filter.queue, filter.condition):
-        yield from views.dead_ids(filter.queue, last_error, died_before)  # reads no payloads
+def dead_ids(views: Views, filter: JobFilter, last_error: str) -> Iterator[int]:
+    """Yield the matching dead jobs that have a text in their last_error."""
+    has_error = f"{views.find_function}(last_error, %s) > 0"
+    whole_queue = JobFilter(filter.queue, filter.condition, before=filter.before)
+    if filter.queue is not None and filter == whole_queue:  # this reads no payloads
+        sql = f"""
+            SELECT job_id FROM alkstore.dead_jobs
+            WHERE {in_range(views, filter)} AND {has_error} ORDER BY job_id"""
+        yield from (job_id for (job_id,) in scan(views, retrying(views.rows), sql, last_error))
         return
-    criteria = {
-        f"{views.find_function}(last_error, %s) > 0": last_error or None,
-        f"{views.to_unix_sql.format('died_at')} < %s": died_before,
-    }
+    criteria = {has_error: last_error or None}
     for chunk in _chunks(matching_ids(views, "revive", filter), batches.BATCH_SIZE):
         yield from (job_id for _, job_id in _select(views, _DEAD_JOBS, chunk, criteria))
 

@@ -8,20 +8,11 @@ from functools import partial
 from heapq import nlargest
 
 from ..errors import InvalidOption
-from .job_search import (
-    JobFilter,
-    JobPage,
-    Matches,
-    Pace,
-    Position,
-    Reading,
-    decode,
-    encode,
-    fits,
-    invalid_cursor,
-    text_criteria,
-)
-from .views import PREVIEW_CHARS, TASK_CHARS, Row, Views, task_name
+from .job_filter import JobFilter, in_period, text_criteria
+from .job_order import Position, Reading, fits
+from .job_search import JobPage, Matches, Pace, decode, encode, invalid_cursor
+from .json_text import TASK_CHARS, task_name
+from .views import PREVIEW_CHARS, Row, Views
 
 # The index of completed jobs, by (queue, ended_at, job_id).
 COMPLETED = "(SELECT queue, ended_at, job_id FROM alkstore.job_history WHERE outcome = 'done') done"
@@ -34,7 +25,13 @@ _START = Position(0, "", 0)  # only the key is used: (ended_at, job_id)
 
 
 def find_completed(
-    views: Views, filter: JobFilter, *, after: str | None, limit: int, time_limit_s: float | None
+    views: Views,
+    filter: JobFilter,
+    *,
+    after: str | None,
+    limit: int,
+    whole: bool = False,
+    time_limit_s: float | None,
 ) -> JobPage:
     """Return up to `limit` matching completed jobs after the cursor, most recent first.
 
@@ -47,12 +44,13 @@ def find_completed(
         )
     deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
     search = f"completed {filter!a}"
-    start = _START if after is None else decode(after, search)
+    first = _START if filter.before is None else _START._replace(key=(filter.before, 0))
+    start = first if after is None else decode(after, search)
     if len(start.key) not in (0, 2) or not all(map(fits, ("ended_at", "job_id"), start.key)):
         raise invalid_cursor(after)
     found: Matches = []
     position: Position | None = start
-    step = partial(_step, views, filter, limit + 1)
+    step = partial(_step, views, filter, limit + 1, whole)
     pace = Pace(views, limit + 1, is_timed=time_limit_s is not None)
     while position is not None:
         matches, position = pace.run(partial(step, position))
@@ -90,7 +88,7 @@ def _names(source: str, order: str, first: str, following: str) -> str:
 
 
 def _step(
-    views: Views, filter: JobFilter, wanted: int, position: Position, size: int
+    views: Views, filter: JobFilter, wanted: int, whole: bool, position: Position, size: int
 ) -> tuple[Matches, Reading]:
     """Examine up to `size` jobs after the position."""
     before = "TRUE"
@@ -98,16 +96,18 @@ def _step(
         ended_at, job_id = position.key
         before = f"(ended_at, job_id) < ({views.from_unix_sql % ended_at}, {job_id})"
     where = [IS_COMPLETED, before, views.in_queue(filter.queue), *text_criteria(views, filter)]
+    where.append(in_period(views, filter, "ended_at"))
     last = None
     if filter.job_id is not None:
         where.append(f"job_id = {filter.job_id:d}")
     elif not views.is_router:  # a router has no indexes, so one query examines all jobs
         keys = _newest(views, filter, before, size)
+        keys = [key for key in keys if filter.since is None or key[0] >= filter.since]
         if not keys:
             return [], Reading([], None)
         where.append(f"job_id IN ({', '.join(str(job_id) for _, job_id in keys)})")
         last = _START._replace(key=keys[-1]) if len(keys) == size else None
-    jobs = _read(views, " AND ".join(where), wanted)
+    jobs = _read(views, " AND ".join(where), wanted, whole)
     found = [(_START._replace(key=(job["ended_at"], job["job_id"])), job) for job in jobs]
     matches = [(at, job) for at, job in found if filter.matches_task(job["task"])]
     if len(found) == wanted:
@@ -144,13 +144,14 @@ def _newest(views: Views, filter: JobFilter, before: str, size: int) -> list[tup
     return keys
 
 
-def _read(views: Views, where: str, limit: int) -> list[Row]:
+def _read(views: Views, where: str, limit: int, whole: bool) -> list[Row]:
     columns = ("job_id", "queue", "attempt", "worker_id", "claimed_at", "ended_at")
     selected = (views.to_unix_sql.format(c) if c.endswith("_at") else c for c in columns)
+    payload, length = "CAST(payload AS text)", None if whole else PREVIEW_CHARS
     sql = f"""
-        SELECT {", ".join(selected)}, substr(CAST(payload AS text), 1, {TASK_CHARS})
+        SELECT {", ".join(selected)}, {payload if whole else f"substr({payload}, 1, {TASK_CHARS})"}
         FROM alkstore.job_history WHERE {where} {_NEWEST_FIRST} LIMIT {limit}"""
     return [
-        dict(zip(columns, row, strict=True), task=task_name(text), payload=text[:PREVIEW_CHARS])
+        dict(zip(columns, row, strict=True), task=task_name(text), payload=text[:length])
         for *row, text in views.rows(sql, ())
     ]

@@ -1,4 +1,4 @@
-"""Scans the dead jobs, and adds up their error groups.
+"""Scans the dead jobs.
 
 Dead jobs are indexed by ID, not by queue or error. A filter with a LIMIT could therefore read the
 whole table to find one match. Instead, each statement filters one range of IDs.
@@ -6,13 +6,13 @@ whole table to find one match. Instead, each statement filters one range of IDs.
 
 from __future__ import annotations
 
-import sqlite3
 from collections.abc import Callable, Iterable, Iterator, Sequence
-from contextlib import closing
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, TypeAlias
 
 from ..calls import batches
 from ..errors import Busy
+from .job_filter import JobFilter, in_period
+from .views import Views
 
 Query: TypeAlias = Callable[[str, Sequence[Any]], Iterable[tuple[Any, ...]]]
 
@@ -21,17 +21,6 @@ _RETRIES = 3
 _NEXT_RANGE = """
     SELECT count(*), max(job_id)
     FROM (SELECT job_id FROM alkstore.dead_jobs WHERE job_id > %s ORDER BY job_id LIMIT %s) page"""
-
-
-class ErrorGroup(NamedTuple):
-    """The dead jobs of a queue that have a similar error."""
-
-    queue: str
-    error: str
-    jobs: int
-    first_at: int
-    last_at: int
-    job_id: int  # the highest ID in the group
 
 
 def retrying(query: Query) -> Query:
@@ -53,7 +42,20 @@ def retrying(query: Query) -> Query:
     return retried
 
 
-def id_ranges(query: Query, *, is_router: bool) -> Iterator[tuple[int, int]]:
+def in_range(views: Views, filter: JobFilter) -> str:
+    """Return the condition for a query of `scan`, with the filter's queue, tenant and period."""
+    return f"""job_id > %s AND job_id <= %s AND {in_period(views, filter, "died_at")}
+        AND {views.in_queue(filter.queue)} AND {views.of_tenant(filter.tenant)}"""
+
+
+def scan(views: Views, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
+    """Run a query for each range of dead jobs. Its first two parameters are the range."""
+    for id_range in _id_ranges(query, is_router=views.is_router):
+        # Fetched whole, so that no statement stays open if the caller stops early.
+        yield from [*query(sql, (*id_range, *values))]
+
+
+def _id_ranges(query: Query, *, is_router: bool) -> Iterator[tuple[int, int]]:
     """Yield ascending ranges `after < job_id <= last` that each contain one batch of dead jobs."""
     # A router's views fetch all rows of all shards for every statement, so it gets a single range.
     if is_router:
@@ -65,26 +67,3 @@ def id_ranges(query: Query, *, is_router: bool) -> Iterator[tuple[int, int]]:
         if count:
             yield after, last
         after = last
-
-
-def largest_groups(parts: Iterable[Sequence[Any]], limit: int) -> list[ErrorGroup]:
-    """Add up the error groups of several ranges, and return the `limit` largest."""
-    # Every job can have a different error, so the parts go into a temporary database on disk.
-    with closing(sqlite3.connect("")) as scratch:
-        scratch.execute(f"CREATE TABLE part ({', '.join(ErrorGroup._fields)})")
-        scratch.executemany(
-            "INSERT INTO part VALUES (?, ?, ?, ?, ?, ?)",
-            ((_encoded(queue), error, *rest) for queue, error, *rest in parts),
-        )
-        sql = """
-            SELECT queue, error, sum(jobs), min(first_at), max(last_at), max(job_id)
-            FROM part GROUP BY queue, error ORDER BY 3 DESC, 6 DESC LIMIT ?"""
-        return [
-            ErrorGroup(queue.decode("utf-8", "surrogatepass"), *rest)
-            for queue, *rest in scratch.execute(sql, (limit,))
-        ]
-
-
-def _encoded(queue: str) -> bytes:
-    """Encode a queue name. On SQLite it may be invalid UTF-8, which cannot be bound as text."""
-    return queue.encode("utf-8", "surrogatepass")

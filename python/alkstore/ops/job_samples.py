@@ -12,7 +12,8 @@ from typing import NamedTuple
 
 from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
 from .job_batches import has_batches, scan_parents
-from .views import COUNTS, PREVIEW_CHARS, Views, base_queue, is_in_queue, task_name
+from .json_text import task_name
+from .views import COUNTS, PREVIEW_CHARS, Views, base_queue, is_in_queue
 
 MAX_COUNT = 1000
 _MAX_QUEUES = 100  # that are read from each index

@@ -11,6 +11,8 @@ import re
 from argparse import ArgumentTypeError
 from datetime import UTC, date, datetime, time, timedelta, timezone
 
+from ..calls.arguments import unix_seconds
+from .durations import duration
 from .formatting import format_iso
 
 _DATE = r"\d{4}-\d\d-\d\d | \d{8} | \d{4}-W\d\d(?:-\d)? | \d{4}W\d\d\d?"
@@ -27,6 +29,7 @@ _TIME = re.compile(
     re.VERBOSE | re.ASCII | re.IGNORECASE,
 )
 _EXPECTED = "expected ISO 8601, such as 2030-01-31 or 2030-01-31T03:00Z"
+_MAX_AGE_S = 1000 * 365 * 86400  # an older time would not select any more jobs
 
 
 def timestamp(text: str) -> datetime:
@@ -38,6 +41,24 @@ def timestamp(text: str) -> datetime:
         return _parse(text.strip())
     except ValueError as error:
         raise ArgumentTypeError(f"invalid time {text!r}: {error}") from None
+
+
+def past_time(text: str) -> datetime | timedelta:
+    """Parse a time as `timestamp` does, or an age such as 2h. An age needs a unit."""
+    if re.fullmatch(r"(?:[0-9.]+ ?[a-z]+ ?)+", text.strip()) and not _TIME.fullmatch(text.strip()):
+        return timedelta(seconds=min(duration(text), _MAX_AGE_S))
+    try:
+        return timestamp(text)
+    except ArgumentTypeError as error:
+        hint = ", or an age such as 2h" if str(error).endswith(_EXPECTED) else ""
+        raise ArgumentTypeError(f"{error}{hint}") from None
+
+
+def to_unix(value: datetime | timedelta | None, now: int) -> int | None:
+    """Convert a result of `past_time` to Unix seconds. `now` is the database's time."""
+    if isinstance(value, timedelta):
+        return now + -value // timedelta(seconds=1)
+    return unix_seconds("time", value)
 
 
 def _parse(text: str) -> datetime:

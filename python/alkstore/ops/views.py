@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import json
-import re
 from abc import ABC, abstractmethod
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
@@ -15,7 +14,7 @@ from ..calls.arguments import may_have_tenants, split_tenant, tenant_prefix
 from ..calls.rows import ATTEMPT_COLUMNS
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
-from .dead_jobs import Query, id_ranges, largest_groups, retrying
+from .json_text import TASK_CHARS, task_name
 
 Row: TypeAlias = dict[str, Any]
 
@@ -63,7 +62,6 @@ NEXT_RUNS = 3  # that are listed for each schedule
 
 # The largest bigint, used as an upper bound that excludes nothing.
 _MAX_BIGINT = 2**63 - 1
-_IN_RANGE = "job_id > %s AND job_id <= %s"
 _IS_ROUTER = "SELECT to_regnamespace('alkstore_front') IS NOT NULL"
 
 _STREAM_COLUMNS = (
@@ -78,18 +76,6 @@ ORDER BY stream, consumer"""
 _NOTICE_TENANT = "__alkstore_notices"
 
 _PERIODS = {1: "second", 60: "minute", 3600: "hour", 86400: "day"}
-
-# A task's name is recognized within this many characters from the start of the payload.
-TASK_CHARS = 65536
-# Stands for an escaped backslash, so that every remaining backslash starts an escape. JSON text
-# cannot contain this control character.
-ESCAPED_BACKSLASH = "\x01"
-
-_SHORT_ESCAPES = dict(zip('"/\b\f\n\r\t', '"/bfnrt', strict=True))
-_FIRST_KEY = re.compile(r'\s*\{\s*(?=")')
-_NEXT_KEY = re.compile(r'\s*,\s*(?=")')
-_COLON = re.compile(r"\s*:\s*")
-_decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
 
 
 class StepTimeout(Busy):
@@ -413,72 +399,6 @@ class Views(ABC):
             # The clock is read last, so that no row appears to be from the future.
             return self.now(), rows
 
-    def dead_errors(
-        self, queue: str | None, limit: int, tenant: str | None = None
-    ) -> tuple[int, list[Row]]:
-        """Group the dead jobs of one queue, or of all queues, by similar error, largest first.
-
-        The groups of a base queue include its tenants' jobs. With `tenant`, they have only that
-        tenant's jobs, and the names of its queues.
-        `error` is the text that a group has in common. `last_error` and `payload` are shortened as
-        in job lists, and belong to `job_id`, the newest job of the group.
-        SQL: _jobs_by_error, dead_jobs.
-        """
-        sql = f"""
-            SELECT queue, {self.error_group_sql}, count(*),
-              {self.to_unix_sql.format("min(died_at)")},
-              {self.to_unix_sql.format("max(died_at)")}, max(job_id)
-            FROM alkstore._jobs_by_error
-            WHERE {_IN_RANGE} AND {self.in_queue(queue)} AND {self.of_tenant(tenant)}
-            GROUP BY 1, 2"""
-
-        def shown(name: str) -> str:
-            return (queue or base_queue(name)) if tenant is None else name
-
-        with self.snapshot():
-            parts = self._scan_dead(self.rows, sql)
-            groups = largest_groups(((shown(q), *rest) for q, *rest in parts), limit)
-            sql = f"""
-                SELECT queue, job_id, {self._column_sql("last_error", whole=False)},
-                  substr(CAST(payload AS text), 1, {PREVIEW_CHARS})
-                FROM alkstore.dead_jobs
-                WHERE job_id IN ({", ".join(str(group.job_id) for group in groups) or "NULL"})
-                  AND {self.in_queue(queue)}"""
-            newest = {
-                (shown(name), job_id): {"last_error": last_error, "payload": payload}
-                for name, job_id, last_error, payload in self.rows(sql, ())
-            }
-            return self.now(), [g._asdict() | newest[g.queue, g.job_id] for g in groups]
-
-    def dead_ids(self, queue: str, error: str, before: int | None) -> Iterator[int]:
-        """Yield the IDs of jobs that died before `before` with `error` in their last_error.
-
-        The IDs are unique and ascending. SQL: dead_jobs.
-        """
-        sql = f"""
-            SELECT job_id FROM alkstore.dead_jobs
-            WHERE {_IN_RANGE} AND {self.in_queue(queue)}
-              AND {self.find_function}(last_error, %s) > 0
-              AND {self.to_unix_sql.format("died_at")} < %s
-            ORDER BY job_id"""
-        before = _MAX_BIGINT if before is None else before
-        found = self._scan_dead(retrying(self.rows), sql, error, before)
-        return (job_id for (job_id,) in found)
-
-    def error_group(self, queue: str, error: str) -> Iterator[tuple[int, int, str]]:
-        """Yield died_at, the ID and the queue of each job in a group from dead_errors, by ID."""
-        sql = f"""
-            SELECT {self.to_unix_sql.format("died_at")}, job_id, queue FROM alkstore._jobs_by_error
-            WHERE {_IN_RANGE} AND {self.in_queue(queue)} AND {self.error_group_sql} = %s
-            ORDER BY job_id"""
-        return self._scan_dead(retrying(self.rows), sql, error)
-
-    def _scan_dead(self, query: Query, sql: str, *values: Any) -> Iterator[tuple[Any, ...]]:
-        """Run a query for each range of dead jobs. Its first two parameters are the range."""
-        for id_range in id_ranges(query, is_router=self.is_router):
-            # Fetched whole, so that no statement stays open if the caller stops early.
-            yield from [*query(sql, (*id_range, *values))]
-
     def job(self, queue: str | None, job_id: int) -> Row | None:
         """Return a live or dead job of a queue or its tenants, or of any queue. SQL: jobs."""
         jobs = self.jobs([job_id], self.in_queue(queue), whole=True)
@@ -578,46 +498,3 @@ def describe_limit(limit: Mapping[str, Any]) -> str:
         period = _PERIODS.get(limit["per_s"], f"{limit['per_s']} seconds")
         parts.append(f"{limit['rate']} per {period}")
     return " and ".join(parts)
-
-
-def task_name(payload: str) -> str | None:
-    """Return the string under the top-level key "task". The payload may be truncated."""
-    text = payload[:TASK_CHARS]
-    separator = _FIRST_KEY.match(text) if '"task"' in text else None
-    try:
-        while separator:
-            key, end = _decode(text, separator.end())
-            if not (colon := _COLON.match(text, end)):
-                break
-            value, end = _decode(text, colon.end())
-            if key == "task":
-                return value if isinstance(value, str) else None
-            separator = _NEXT_KEY.match(text, end)
-    except (ValueError, RecursionError):
-        pass
-    return None
-
-
-def json_pattern(text: str) -> str:
-    """Return a regular expression for every way in which JSON can spell the text.
-
-    It is valid in Python and PostgreSQL, and applies to JSON that uses ESCAPED_BACKSLASH.
-    """
-    return "".join(f"(?:{'|'.join(_spellings(character))})" for character in text)
-
-
-def _spellings(character: str) -> list[str]:
-    units = re.findall("....", character.encode("utf-16-be", "surrogatepass").hex())
-    escape = "".join(r"\\u" + re.sub("[a-f]", _either_case, unit) for unit in units)
-    spellings = [escape]
-    if character in _SHORT_ESCAPES:
-        spellings.append(r"\\" + _SHORT_ESCAPES[character])
-    if character == "\\":
-        spellings.append(ESCAPED_BACKSLASH)
-    elif character >= " " and not "\ud800" <= character <= "\udfff":
-        spellings.append(re.escape(character))
-    return spellings
-
-
-def _either_case(digit: re.Match[str]) -> str:
-    return f"[{digit[0]}{digit[0].upper()}]"

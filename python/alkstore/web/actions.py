@@ -17,7 +17,9 @@ from ..calls.arguments import at_least, integer, short_repr
 from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
-from ..ops.job_search import JobFilter, find_jobs, has_tenants
+from ..ops.job_filter import JobFilter
+from ..ops.job_order import has_tenants
+from ..ops.job_search import find_jobs
 from ..ops.schedules import run_past_time
 from ..ops.timestamps import timestamp
 from ..ops.views import LIMIT_COLUMNS, Row, Views

@@ -26,8 +26,9 @@ from ..ops.cache import QueryCache
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
 from ..ops.job_batches import describe_batch, find_batch, list_children
+from ..ops.job_filter import JobFilter
 from ..ops.job_samples import Count, count_jobs, suggest_names
-from ..ops.job_search import JobFilter, JobPage, find_jobs
+from ..ops.job_search import JobPage, find_jobs
 from ..ops.job_status import find_status
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
 from ..ops.task_stats import SPANS

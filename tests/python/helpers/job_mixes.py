@@ -9,7 +9,8 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from alkstore import Store
-from alkstore.ops.job_search import JobFilter, JobPage, find_jobs, find_pages
+from alkstore.ops.job_filter import JobFilter
+from alkstore.ops.job_search import JobPage, find_jobs, find_pages
 from alkstore.ops.views import Row, Views
 
 PAGE = 50

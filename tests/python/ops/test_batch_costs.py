@@ -8,6 +8,8 @@ import pytest
 
 from alkstore.ops import bulk
 from alkstore.ops.connections import connect_views
+from alkstore.ops.error_groups import find_groups, group_members
+from alkstore.ops.job_filter import JobFilter
 from tests.python.helpers.batches import set_batch_size
 
 BATCH = 10
@@ -77,10 +79,10 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
         monkeypatch.setattr(views, "rows", lambda *a: measured(*a, lambda: list(rows(*a))))
         monkeypatch.setattr(store._engine, "execute", lambda c: measured(*c[:2], lambda: make(c)))
         for search in (
-            lambda: list(views.dead_ids("dead", "a rare error", None)),
-            lambda: list(views.dead_ids("a small queue", "", None)),
-            lambda: list(views.error_group("dead", "a rare error")),
-            lambda: views.dead_errors("dead", 50),
+            lambda: list(bulk.dead_ids(views, JobFilter("dead"), "a rare error")),
+            lambda: list(bulk.dead_ids(views, JobFilter("a small queue"), "")),
+            lambda: list(group_members(views, JobFilter("dead"), "a rare error")),
+            lambda: find_groups(views, JobFilter("dead"), 50),
         ):
             costs.clear()
             with pytest.raises(Enough):
@@ -88,7 +90,7 @@ def test_the_cost_of_a_batch(store, engine, target, clock, monkeypatch):
             most["search"] = max(most.get("search", 0), *costs)
 
         def dead_jobs():
-            return (("dead", job_id) for job_id in views.dead_ids("dead", "", None))
+            return (("dead", job_id) for job_id in bulk.dead_ids(views, JobFilter("dead"), ""))
 
         for name, batches in {
             "revive": bulk.apply_to(store, "revive", dead_jobs()),

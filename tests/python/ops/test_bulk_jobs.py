@@ -8,7 +8,7 @@ import alkstore
 from alkstore.ops import bulk
 from alkstore.ops.bulk import apply, apply_to, preview
 from alkstore.ops.connections import connect_views
-from alkstore.ops.job_search import JobFilter
+from alkstore.ops.job_filter import JobFilter
 from tests.python.helpers.batches import (
     bury,
     dead_ids,

@@ -13,6 +13,8 @@ import alkstore
 from alkstore.ops import cache
 from alkstore.ops.cache import QueryCache
 from alkstore.ops.connections import connect_views
+from alkstore.ops.error_groups import find_groups
+from alkstore.ops.job_filter import JobFilter
 from tests.python.helpers.waiting import until
 
 
@@ -144,8 +146,8 @@ def test_dead_errors_groups_errors_that_differ_by_ids_or_times(
     for job in queue.claim_batch("w", 9):
         job.fail(job.payload)
     with connect_views(target, "alkstore") as views:
-        _, errors = views.dead_errors("q", 9)
-        assert views.dead_errors(None, 1)[1] == errors[:1]
-        assert views.dead_errors("p", 9)[1] == []
+        _, errors = find_groups(views, JobFilter("q"), 9)
+        assert find_groups(views, JobFilter(), 1)[1] == errors[:1]
+        assert find_groups(views, JobFilter("p"), 9)[1] == []
     assert (errors[0]["jobs"], errors[0]["last_error"]) == (2, "no order 12345")
     assert {row["error"] for row in errors} == {*alike.values()}

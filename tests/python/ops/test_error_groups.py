@@ -8,6 +8,8 @@ from random import Random
 import pytest
 
 from alkstore.ops.connections import connect_views
+from alkstore.ops.error_groups import find_groups
+from alkstore.ops.job_filter import JobFilter
 
 # Each group's text in the dashboard, and its errors.
 SIMILAR = {
@@ -52,7 +54,9 @@ def fail_with(queue, errors):
 def read(target):
     """Return the dashboard's groups as (queue, text, jobs), and doctor's detail for each queue."""
     with connect_views(target, "alkstore") as views:
-        groups = [(g["queue"], g["error"], g["jobs"]) for g in views.dead_errors(None, 99)[1]]
+        groups = [
+            (g["queue"], g["error"], g["jobs"]) for g in find_groups(views, JobFilter(), 99)[1]
+        ]
         found = [row for row in views.findings()[1] if row["finding"] == "dead letters"]
     return groups, {row["subject"]: row["detail"] for row in found}
 

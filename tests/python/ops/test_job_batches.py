@@ -9,8 +9,9 @@ from alkstore import web
 from alkstore.cli.output import Progress
 from alkstore.ops import bulk, job_samples, job_search
 from alkstore.ops.connections import connect_views
+from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_samples import Count, count_jobs, suggest_names
-from alkstore.ops.job_search import JobFilter, find_jobs, find_pages
+from alkstore.ops.job_search import find_jobs, find_pages
 from alkstore.web import actions, pages
 from tests.python.helpers.batches import raise_after, record_results, set_batch_size
 from tests.python.helpers.commands import feed, objects

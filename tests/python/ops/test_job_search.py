@@ -8,11 +8,13 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, RawJson
-from alkstore.ops import job_search
+from alkstore.ops import job_order, job_search
 from alkstore.ops.connections import connect_views
+from alkstore.ops.job_filter import CONDITIONS, JobFilter
 from alkstore.ops.job_samples import count_jobs
-from alkstore.ops.job_search import CONDITIONS, JobFilter, find_jobs
-from alkstore.ops.views import PREVIEW_CHARS, TASK_CHARS
+from alkstore.ops.job_search import find_jobs
+from alkstore.ops.json_text import TASK_CHARS
+from alkstore.ops.views import PREVIEW_CHARS
 
 
 @pytest.fixture
@@ -90,8 +92,8 @@ def test_every_condition_is_listed_in_order_whatever_the_page_size(store, clock,
 
 @pytest.mark.slow
 def test_many_overdue_jobs_and_crowded_seconds_are_listed_once(store, clock, views, monkeypatch):
-    monkeypatch.setattr(job_search, "_MAX_MERGED", 1)
-    monkeypatch.setattr(job_search, "_MAX_TIED", 2)
+    monkeypatch.setattr(job_order, "_MAX_MERGED", 1)
+    monkeypatch.setattr(job_order, "_MAX_TIED", 2)
     jobs = add_every_condition(store, "q", clock)
     jobs += [("ready", job_id) for job_id in store.queue("r").enqueue_batch(range(4), delay_s=1)]
     clock.advance(1)

@@ -6,11 +6,12 @@ from functools import partial
 import pytest
 
 from alkstore.cli.commands import list_jobs
-from alkstore.ops import job_samples, job_search
+from alkstore.ops import job_order, job_samples, job_search
 from alkstore.ops.completed_jobs import find_completed
 from alkstore.ops.connections import connect_views
+from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_samples import count_jobs, suggest_names
-from alkstore.ops.job_search import JobFilter, find_jobs
+from alkstore.ops.job_search import find_jobs
 from alkstore.web.pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, add_history, cost, deep_page, fill, filters, pages
 
@@ -24,7 +25,7 @@ LIMITS = {"sqlite": 30_000, "postgres": 320}
     ["ready", "dead in another queue", "delayed", "delayed to one second", "waiting", "expired"],
 )
 def test_the_cost_of_a_page(store, engine, target, mix, monkeypatch):
-    monkeypatch.setattr(job_search, "_MAX_TIED", 200)
+    monkeypatch.setattr(job_order, "_MAX_TIED", 200)
     with connect_views(target, "alkstore") as views:
         fill(store, views, mix, BACKLOG)
         costs = {

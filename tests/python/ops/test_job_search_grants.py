@@ -7,7 +7,8 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore.ops.connections import connect_views
-from alkstore.ops.job_search import JobFilter, find_jobs
+from alkstore.ops.job_filter import JobFilter
+from alkstore.ops.job_search import find_jobs
 from tests.harness import front
 
 

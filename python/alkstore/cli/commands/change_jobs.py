@@ -19,7 +19,8 @@ from ...ops.bulk import id_spool
 from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
 from ...ops.job_batches import find_batch
-from ...ops.job_search import CONDITIONS, has_tenants
+from ...ops.job_filter import CONDITIONS
+from ...ops.job_order import has_tenants
 from ...ops.timestamps import timestamp
 from ...store import Store
 from ..arguments import (
@@ -38,7 +39,13 @@ from ..arguments import (
     queue_or_outbox,
 )
 from ..errors import NotFoundError, UsageError
-from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
+from ..job_filters import (
+    add_period,
+    add_queue_and_filters,
+    describe_scope,
+    given_filters,
+    job_filter,
+)
 from ..output import Progress, confirm, run_steps
 from ..payloads import enqueue_lines, read_payload
 from ..typos import warn_if_unknown_queue
@@ -152,7 +159,11 @@ def _register_changes(commands: Subparsers) -> None:
         "revive",
         _revive_or_discard,
         "retry dead jobs, keeping their IDs and resetting their attempts",
-        ["alkstore revive emails 7 8", "alkstore revive emails --error 'no route to host'"],
+        [
+            "alkstore revive emails 7 8",
+            "alkstore revive emails --error 'no route to host'",
+            "alkstore revive --all-queues --since 2h",
+        ],
         grant="operator",
         details=f"{_SELECTION_HELP} The command asks for confirmation with --all-queues, and with "
         "filters other than --error and --before.",
@@ -211,9 +222,7 @@ def _add_dead_selection(command: argparse.ArgumentParser, operation: str) -> Non
     command.add_argument(
         "job_ids", metavar="ID", type=int, nargs="*", default=[], help="the IDs of dead jobs"
     )
-    command.add_argument(
-        "--before", type=timestamp, metavar="TIME", help="select jobs that died before TIME"
-    )
+    add_period(command)
     _add_common(command, operation, "dead")
 
 
@@ -280,10 +289,9 @@ def _cancel_batch(store: Store, options: argparse.Namespace) -> str:
 
 def _revive_or_discard(options: argparse.Namespace) -> Iterable[str]:
     filters = given_filters(options)
-    has_filter = bool(filters) or options.before is not None
-    if bool(options.job_ids) + has_filter + options.all != 1:
+    if bool(options.job_ids) + bool(filters) + options.all != 1:
         raise UsageError(_ONE_WAY)
-    if options.operation == "revive" and filters <= {"error"} and not options.all_queues:
+    if options.operation == "revive" and filters <= {"error", "before"} and not options.all_queues:
         options.yes = True  # scripts rely on these forms not asking
     with open_store(options) as store:
         count = (_apply_to_ids if options.job_ids else _apply_to_matches)(store, options)
@@ -349,18 +357,18 @@ def _apply_to_matches(
         queue_or_outbox(store, options)  # checks the name before the search
     action = options.operation
     is_live = action in ("cancel", "reschedule")
-    filter = job_filter(options, options.condition, options.error if is_live else None)
+    live_error = options.error if is_live else None
     with id_spool() as job_ids:
         with (
             open_views(options) as views,
             Progress(f"{_NOUNS[options.operation]} found", commits=False) as progress,
         ):
+            filter = job_filter(options, options.condition, live_error, views.now())
             if is_live:
                 found = bulk.matching_ids(views, action, filter, timing=timing)
             else:
                 error = name_text("--error", options.error or "")
-                before = unix_seconds("--before", options.before)
-                found = bulk.dead_ids(views, filter, error, before)
+                found = bulk.dead_ids(views, filter, error)
             job_ids.extend(bulk.in_order(action, progress.counted(found)))
             found_at = views.now()
             with_tenants = not options.yes and has_tenants(views, filter.queue or "")

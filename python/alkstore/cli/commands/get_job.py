@@ -16,7 +16,8 @@ from ...ops.formatting import (
 )
 from ...ops.job_batches import describe_batch, find_batch
 from ...ops.job_status import REPORTED, find_status
-from ...ops.views import JOB_COLUMNS, Row, Views, base_queue, is_in_queue, task_name
+from ...ops.json_text import task_name
+from ...ops.views import JOB_COLUMNS, Row, Views, base_queue, is_in_queue
 from ..arguments import (
     Subparsers,
     add_command,

@@ -12,7 +12,9 @@ from tempfile import SpooledTemporaryFile
 from typing import TypeAlias
 
 from ...calls.arguments import split_tenant
+from ...ops.completed_jobs import find_completed
 from ...ops.durations import duration
+from ...ops.error_groups import find_groups
 from ...ops.formatting import (
     Column,
     decode_escapes,
@@ -23,7 +25,8 @@ from ...ops.formatting import (
     truncate,
     truncate_middle,
 )
-from ...ops.job_search import CONDITIONS, find_pages
+from ...ops.job_filter import CONDITIONS
+from ...ops.job_search import find_jobs, find_pages
 from ...ops.views import Row, Views
 from ..arguments import (
     Subparsers,
@@ -35,7 +38,13 @@ from ..arguments import (
     queue_as_arguments,
 )
 from ..errors import UsageError
-from ..job_filters import add_queue_and_filters, describe_scope, given_filters, job_filter
+from ..job_filters import (
+    add_period,
+    add_queue_and_filters,
+    describe_scope,
+    given_filters,
+    job_filter,
+)
 from ..output import without_now
 from ..typos import warn_if_unknown_queue
 
@@ -68,6 +77,7 @@ def register(commands: Subparsers) -> None:
         [
             "alkstore jobs emails",
             "alkstore jobs emails --condition processing",
+            "alkstore jobs emails --condition completed --since 1h",
             "alkstore jobs --all-queues --condition any --payload ann@example.com",
             "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'",
         ],
@@ -75,26 +85,33 @@ def register(commands: Subparsers) -> None:
         details="Jobs that can be claimed now come first, in claim order. Delayed and running jobs "
         "follow in the order in which they become due, then waiting jobs by serial key, "
         "expired jobs, and parents that wait for their children. The jobs of the queue's tenants "
-        "are included, one tenant after another.",
+        "are included, one tenant after another. --condition completed lists the jobs in the "
+        "queue's history, newest first.",
     )
     command.set_defaults(listed="live")
-    add_queue_and_filters(command, (*CONDITIONS, "any"))
+    add_queue_and_filters(command, (*CONDITIONS, "any", "completed"))
+    add_period(command, "died or were completed")
     _add_list_arguments(command)
 
     command = add_command(
         commands,
         "dead",
-        _list,
+        _dead,
         "list the dead jobs in a queue with their errors, newest first",
         [
             "alkstore dead emails",
             "alkstore dead --all-queues --error TimeoutError",
+            "alkstore dead --all-queues --since 2h --by-error",
             "alkstore dead emails --limit 5 --json | jq -r .last_error",
         ],
         grant="viewer",
     )
     command.set_defaults(listed="dead")
     add_queue_and_filters(command, ["dead"])
+    add_period(command)
+    command.add_argument(
+        "--by-error", action="store_true", help="list groups of similar errors, largest first"
+    )
     _add_list_arguments(command)
 
 
@@ -121,14 +138,65 @@ def _add_list_arguments(command: argparse.ArgumentParser) -> None:
     add_url(command)
 
 
+def _dead(options: argparse.Namespace) -> Iterator[str]:
+    return _list_groups(options) if options.by_error else _list(options)
+
+
+def _list_groups(options: argparse.Namespace) -> Iterator[str]:
+    others = given_filters(options) - {"condition", "since", "before"}
+    others |= {name for name in ("after", "time_limit_s") if getattr(options, name) is not None}
+    if others:
+        raise UsageError(
+            f"--by-error cannot be combined with --{min(others).replace('_', '-')}: "
+            "it selects jobs only by queue, --tenant, --since and --before"
+        )
+    limit = sys.maxsize - 1 if options.all else options.limit
+    with open_views(options) as views:
+        filter = job_filter(options, "dead", None, views.now())
+        now, groups = find_groups(views, filter, limit + 1)
+    if not groups and not options.all_queues:
+        warn_if_unknown_queue(options)
+    if options.json:
+        yield from map(json_line, groups[:limit])
+    elif groups:
+        yield _group_table(groups[:limit], now)
+    else:
+        kind = "matching dead" if filter.has_period else "dead"
+        yield f"no {kind} jobs in {printable(describe_scope(options))}"
+    if len(groups) > limit:
+        print("alkstore: more errors are not shown; use --limit N or --all", file=sys.stderr)
+
+
+def _group_table(groups: list[Row], now: int) -> str:
+    layout: Layout = {
+        Column("JOBS", right=True): lambda group: str(group["jobs"]),
+        Column("FIRST"): lambda group: relative_time(group["first_at"], now),
+        Column("LAST"): lambda group: relative_time(group["last_at"], now),
+        Column("EXAMPLE", right=True): lambda group: str(group["job_id"]),
+        Column("QUEUES", truncate=truncate): lambda group: ", ".join(
+            queue_as_arguments(part["queue"]) for part in group["queues"]
+        ),
+        Column("ERROR", truncate=truncate): lambda group: group["error"],
+    }
+    cells = [[cell(group) for cell in layout.values()] for group in groups]
+    return table([*layout], cells, get_terminal_size().columns)
+
+
 def _list(options: argparse.Namespace) -> Iterator[str]:
-    is_search = bool(given_filters(options)) or options.all_queues
+    filters, condition = given_filters(options), options.condition or options.listed
+    is_search = bool(filters) or options.all_queues
+    if filters & {"since", "before"} and condition not in ("dead", "completed"):
+        raise UsageError("--since and --before need --condition dead or --condition completed")
+    if filters & {"key", "error"} and condition == "completed":
+        raise UsageError("completed jobs have no key or error: omit --key and --error")
     if options.after is not None and not is_search:
         raise UsageError("--after continues a search: repeat the filters of that search")
     if options.time_limit_s is not None and options.time_limit_s <= 0:
         raise UsageError(f"--time-limit-s must be greater than 0, not {options.time_limit_s}")
     end = _End()
     layout = DEAD if options.listed == "dead" else LIVE
+    if condition == "completed":
+        layout = _COMPLETED
     with SpooledTemporaryFile(1 << 20, "w+", encoding="utf-8") as spool:
         # Read all rows before printing any. A pager can stay open for hours, which would use up
         # the time limit, hold a connection and leave the last rows far newer than the first.
@@ -154,11 +222,14 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
         if is_search:
             kind = "matching" if options.condition else f"matching {kind}"
         yield f"no {kind} jobs in {printable(describe_scope(options))}"
+        if condition == "completed":
+            yield "completed jobs are kept only in queues with history; see `alkstore history`"
 
 
 def _read(views: Views, options: argparse.Namespace, is_search: bool, end: _End) -> Iterator[Row]:
     condition = options.condition or options.listed
-    filter = job_filter(options, None if condition == "any" else condition, options.error)
+    now = views.now()
+    filter = job_filter(options, condition if condition in CONDITIONS else None, options.error, now)
     time_limit_s = options.time_limit_s or (None if options.all else _DEFAULT_TIME_LIMIT_S)
     wanted = sys.maxsize if options.all else options.limit
     for page in find_pages(
@@ -169,8 +240,9 @@ def _read(views: Views, options: argparse.Namespace, is_search: bool, end: _End)
         limit=wanted,
         whole=options.json,
         time_limit_s=time_limit_s if is_search else None,
+        find=find_completed if condition == "completed" else find_jobs,
     ):
-        yield from page.jobs
+        yield from ({"now": page.now, **job} for job in page.jobs)
         wanted -= len(page.jobs)
     if page.next is None:
         return
@@ -218,6 +290,11 @@ DEAD: Layout = {
     Column("DIED"): _when,
     Column("ATTEMPTS", right=True): _attempts,
     Column("ERROR", truncate=truncate): _worker_or_error,
+}
+_COMPLETED: Layout = {
+    Column("COMPLETED"): lambda job: relative_time(job["ended_at"], job["now"]),
+    Column("ATTEMPT", right=True): lambda job: str(job["attempt"]),
+    Column("WORKER", truncate=truncate): lambda job: job["worker_id"] or "",
 }
 
 

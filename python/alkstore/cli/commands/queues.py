@@ -13,7 +13,7 @@ from ...job import Limit
 from ...ops import bulk
 from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
-from ...ops.job_search import has_tenants
+from ...ops.job_order import has_tenants
 from ...ops.views import LIMIT_COLUMNS, Row, Views, base_queue, describe_limit
 from ...store import Store
 from ..arguments import (

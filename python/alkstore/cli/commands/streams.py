@@ -125,7 +125,7 @@ def _parse_position(text: str) -> int | None:
     positions = {"start": 0, "end": None}
     if text in positions:
         return positions[text]
-    if text.isdecimal():
+    if text.strip().isdecimal():
         return int(text)
     raise argparse.ArgumentTypeError(
         f"invalid position {text!r}: expected 'start', 'end' or an offset"

@@ -1,0 +1,61 @@
+"""Reads and searches JSON as text, which may be truncated."""
+
+from __future__ import annotations
+
+import json
+import re
+
+# A task's name is recognized within this many characters from the start of the payload.
+TASK_CHARS = 65536
+# Stands for an escaped backslash, so that every remaining backslash starts an escape. JSON text
+# cannot contain this control character.
+ESCAPED_BACKSLASH = "\x01"
+
+_SHORT_ESCAPES = dict(zip('"/\b\f\n\r\t', '"/bfnrt', strict=True))
+_FIRST_KEY = re.compile(r'\s*\{\s*(?=")')
+_NEXT_KEY = re.compile(r'\s*,\s*(?=")')
+_COLON = re.compile(r"\s*:\s*")
+_decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
+
+
+def task_name(payload: str) -> str | None:
+    """Return the string under the top-level key "task". The payload may be truncated."""
+    text = payload[:TASK_CHARS]
+    separator = _FIRST_KEY.match(text) if '"task"' in text else None
+    try:
+        while separator:
+            key, end = _decode(text, separator.end())
+            if not (colon := _COLON.match(text, end)):
+                break
+            value, end = _decode(text, colon.end())
+            if key == "task":
+                return value if isinstance(value, str) else None
+            separator = _NEXT_KEY.match(text, end)
+    except (ValueError, RecursionError):
+        pass
+    return None
+
+
+def json_pattern(text: str) -> str:
+    """Return a regular expression for every way in which JSON can spell the text.
+
+    It is valid in Python and PostgreSQL, and applies to JSON that uses ESCAPED_BACKSLASH.
+    """
+    return "".join(f"(?:{'|'.join(_spellings(character))})" for character in text)
+
+
+def _spellings(character: str) -> list[str]:
+    units = re.findall("....", character.encode("utf-16-be", "surrogatepass").hex())
+    escape = "".join(r"\\u" + re.sub("[a-f]", _either_case, unit) for unit in units)
+    spellings = [escape]
+    if character in _SHORT_ESCAPES:
+        spellings.append(r"\\" + _SHORT_ESCAPES[character])
+    if character == "\\":
+        spellings.append(ESCAPED_BACKSLASH)
+    elif character >= " " and not "\ud800" <= character <= "\udfff":
+        spellings.append(re.escape(character))
+    return spellings
+
+
+def _either_case(digit: re.Match[str]) -> str:
+    return f"[{digit[0]}{digit[0].upper()}]"
