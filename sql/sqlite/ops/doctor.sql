@@ -14,9 +14,10 @@
 
 -- The query has these parts:
 --
--- - `work` reads all live jobs once, and groups them by queue, condition and worker. `since` is when the group's oldest job
+-- - `work` groups the live jobs by queue, condition and worker. `since` is when the group's oldest job
 --   entered that condition. `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose
 --   lease has expired at least twice. A single expired lease is not reported, because replacing the workers can cause it.
+--   Most jobs are not claimed. They are grouped separately, because they need fewer columns in the sort.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
@@ -47,8 +48,7 @@ WITH
 work AS MATERIALIZED (
   SELECT
     queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
-    min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
-      AS since,
+    min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
     CASE
       WHEN claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END AND retry_error IS NULL
         AND (SELECT j.lapsed FROM __alkstore_job_2 j WHERE j.id = job_id)
@@ -56,11 +56,25 @@ work AS MATERIALIZED (
     END AS silent
   FROM (
     SELECT
-      queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims,
-      max(run_at, created_at) AS due_at  -- a job can be enqueued with a run_at in the past
-    FROM alkstore_jobs WHERE state <> 'dead'
+      queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims
+    FROM alkstore_jobs WHERE worker_id IS NOT NULL AND state <> 'dead'
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
+  UNION ALL
+  SELECT
+    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+  FROM (
+    SELECT
+      j.queue, j.id, iif(j.expires_at < c.now, j.expires_at, max(j.run_at, j.created_at)) AS since,  -- run_at can be in the past
+      CASE  -- as in alkstore_jobs
+        WHEN j.expires_at < c.now THEN 'expired'
+        WHEN j.ready = 2 THEN 'waiting'
+        WHEN j.run_at <= c.now OR j.due_at <= c.now THEN 'ready'
+        ELSE 'delayed'
+      END AS condition
+    FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j WHERE j.worker_id IS NULL
+    LIMIT -1)
+  GROUP BY queue, condition
 ),
 held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
 marked_work AS (
