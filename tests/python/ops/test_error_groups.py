@@ -76,7 +76,7 @@ def test_other_differences_keep_errors_apart(target, store):
     for number, (first, second) in enumerate(DISTINCT):
         fail_with(store.queue(str(number)), [first, first, second])
     groups, details = read(target)
-    assert len(groups) == 2 * len(DISTINCT)
+    assert len(groups) == len({error for pair in DISTINCT for error in pair})
     assert details == {
         str(number): f"3 dead jobs, 2 with the error: {first}"
         for number, (first, _) in enumerate(DISTINCT)
