@@ -17,6 +17,8 @@ from ..calls.arguments import at_least, integer, short_repr
 from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops import bulk
 from ..ops.connections import connect_views, open_existing_store
+from ..ops.error_groups import group_members
+from ..ops.formatting import format_iso
 from ..ops.job_filter import JobFilter
 from ..ops.job_order import has_tenants
 from ..ops.job_search import find_jobs
@@ -25,6 +27,7 @@ from ..ops.timestamps import timestamp
 from ..ops.views import LIMIT_COLUMNS, Row, Views
 from ..store import Store
 from ..target import Target
+from .dead_pages import dead_filter
 from .pages import PAGE_SIZE, CachedViews, Context, bad_request, parse_filter, parse_id
 from .rendering import page_url
 
@@ -119,6 +122,14 @@ def _batches(
         change = store.pause_schedule if action == "pause-schedule" else store.resume_schedule
         yield change(params["schedule"])
         return
+    if "error" in params and action in ("revive", "discard"):
+        with bad_request(), connect_views(target, schema) as views:
+            shown = _shown_in_group(views, params)
+            if action == "revive":
+                yield from bulk.revive(store, views, shown)
+            else:
+                yield from bulk.apply_to(store, action, shown)
+        return
     queue = params["queue"]
     jobs = bulk.queue_or_outbox(store, queue)
     if action == "sweep":
@@ -130,20 +141,21 @@ def _batches(
             int(params[name]) if params[name].strip() else None for name in LIMIT_COLUMNS
         )
         yield jobs.set_limit(concurrency=concurrency, rate=rate, per_s=per_s)
-    elif "error" in params and action in ("revive", "discard"):
-        # All jobs that died of the error, up to the last one that was shown. More may have died in
-        # that same second, so `limit` caps a discard at the number that the user confirmed.
-        until = integer("until", int(params["until"]))
-        limit = at_least(0, "limit", int(params["limit"])) if "limit" in params else None
-        with connect_views(target, schema) as views:
-            group = views.error_group(queue, params["error"])
-            shown = ((name, job_id) for died_at, job_id, name in group if died_at <= until)
-            if action == "revive":
-                yield from bulk.revive(store, views, islice(shown, limit))
-            else:
-                yield from bulk.apply_to(store, action, islice(shown, limit))
     elif "id" in params:
         yield from bulk.apply_to(store, action, [(queue, int(params["id"]))])
+
+
+def _shown_in_group(views: Views, params: Mapping[str, str]) -> Iterator[tuple[str, int]]:
+    """Return the jobs that died of the error, up to the last one that was shown.
+
+    More may have died in that last second, so `limit` caps a discard at the confirmed number.
+    """
+    until = integer("until", int(params["until"]))
+    limit = at_least(0, "limit", int(params["limit"])) if "limit" in params else None
+    # An age such as 2h counts from the time of the page.
+    shown_at = integer("at", int(params["at"])) if "at" in params else views.now()
+    group = group_members(views, dead_filter(params, shown_at), params["error"])
+    return islice(((name, job_id) for died_at, job_id, name in group if died_at <= until), limit)
 
 
 # Confirms and performs an action on the selected jobs, or on all jobs that match a filter.
@@ -166,8 +178,11 @@ def confirm_page(
     cache: CachedViews, params: QueryParams, form: QueryParams | None, *, payloads: bool
 ) -> Context:
     """Describe an action on the jobs selected in `form` or, without a form, on all that match."""
-    job_filter, criteria = parse_filter(params, ("action", "after"), payloads=payloads)
+    job_filter, criteria = parse_filter(cache, params, ("action", "after"), payloads=payloads)
     action = _action(params if form is None else form)
+    # An age such as 2h becomes a fixed time, so that no job drops out before the user confirms.
+    period = {"since": job_filter.since, "before": job_filter.before}
+    criteria |= {name: format_iso(at) for name, at in period.items() if at is not None}
     position = _position(criteria, params)
     context = {"action": action, "criteria": criteria, "position": position, "live": False}
     with bad_request():
@@ -184,10 +199,16 @@ def confirm_page(
 
 
 def perform_confirmed(
-    target: Target, schema: str, params: QueryParams, form: QueryParams, *, payloads: bool
+    cache: CachedViews,
+    target: Target,
+    schema: str,
+    params: QueryParams,
+    form: QueryParams,
+    *,
+    payloads: bool,
 ) -> str:
     """Perform a confirmed action. Returns the URL of the job list that reports the result."""
-    job_filter, criteria = parse_filter(params, ("after",), payloads=payloads)
+    job_filter, criteria = parse_filter(cache, params, ("after",), payloads=payloads)
     action = _action(form)
     with bad_request(), open_existing_store(target, schema) as store:
         if "bound" in form:

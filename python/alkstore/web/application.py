@@ -20,6 +20,7 @@ from ..errors import AlkstoreError, InvalidName, InvalidOption
 from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, confirm_page, perform_action, perform_confirmed, read_form
 from .batch_pages import batches_page
+from .dead_pages import DEAD_PAGES, dead_criteria
 from .middleware import RelativeRedirectMiddleware, SecurityMiddleware
 from .pages import MAX_JOBS, PAGES, CachedViews, Page, jobs_page, schedules_position
 from .rendering import create_renderer, page_url
@@ -78,7 +79,7 @@ def app(
         params, form = request.query_params, await read_form(request)
         try:
             url = await run_in_threadpool(
-                perform_confirmed, target, schema, params, form, payloads=payloads
+                perform_confirmed, cache, target, schema, params, form, payloads=payloads
             )
         finally:
             cache.clear()  # a failed action may also have changed some jobs
@@ -101,11 +102,13 @@ def app(
         finally:
             cache.clear()  # a failed action may also have changed some jobs
         page = ACTIONS[action]
-        position = schedules_position(params) if page == "schedules" else {}
+        position = {"queue": params["queue"]} if "queue" in params else {}
+        if page == "schedules":
+            position |= schedules_position(params)
+        elif page == "dead":
+            position |= dead_criteria(params)
         # The next page reports the action (`did`) and how many items it affected (`took`).
-        return RedirectResponse(
-            page_url(page, params.get("queue"), **position, did=action, took=affected), 303
-        )
+        return RedirectResponse(page_url(page, **position, did=action, took=affected), 303)
 
     def error_page(request: Request, error: Exception) -> Response:
         status = getattr(error, "status_code", 503)
@@ -129,7 +132,7 @@ def app(
         handled_errors.append(psycopg.Error)  # such as a missing privilege
     return Starlette(
         routes=[
-            *(page_route(name, page) for name, page in PAGES.items()),
+            *(page_route(name, page) for name, page in (PAGES | DEAD_PAGES).items()),
             *(page_route(name, page) for name, page in task_pages(payloads=payloads).items()),
             page_route("batches", Page("batches", batches_page)),
             Route("/jobs", list_jobs),

@@ -2,16 +2,13 @@
 
 from __future__ import annotations
 
-import re
 from argparse import ArgumentTypeError
 from collections import defaultdict
 from collections.abc import Callable, Collection, Hashable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass, field
 from functools import lru_cache, partial
-from heapq import nlargest
 from itertools import zip_longest
-from operator import itemgetter
 from threading import BoundedSemaphore
 from typing import Any, NamedTuple, TypeAlias, TypeVar, TypeVarTuple
 
@@ -32,6 +29,7 @@ from ..ops.job_search import JobPage, find_jobs
 from ..ops.job_status import find_status
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
 from ..ops.task_stats import SPANS
+from ..ops.timestamps import past_time, to_unix
 from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
 from .charts import read_queue_charts
@@ -46,7 +44,6 @@ _MAX_SEARCHES = 4
 Context: TypeAlias = dict[str, Any]  # the variables of a template
 
 MAX_JOBS = 100  # per page
-_MAX_ERROR_GROUPS = 50
 _MAX_TENANTS = 20
 # A job's page truncates the payload to this length.
 _MAX_PAYLOAD_CHARS = 100_000
@@ -71,9 +68,10 @@ PAGE_SIZE = 50
 _TIME_LIMIT_S = 3.0
 
 # The URL parameters of a filter.
-_CRITERIA = ("queue", "tenant", "condition", "task", "key", "id", "payload", "error")
+_PERIOD = ("since", "before")
+_CRITERIA = ("queue", "tenant", "condition", "task", "key", "id", "payload", "error", *_PERIOD)
 # These criteria have no index, so a query may read every job.
-_SEARCH_CRITERIA = {"task", "key", "payload", "error"}
+_SEARCH_CRITERIA = {"task", "key", "payload", "error", *_PERIOD}
 
 MINUTES = 60  # the number of bars in a chart
 # Run-time percentiles cover only this many recent minutes.
@@ -110,6 +108,10 @@ class CachedViews:
             return self._read(query, *args)
         finally:
             self._searches.release()
+
+    def now(self) -> int:
+        """Return the database's time, which is never cached."""
+        return self._read(lambda views: views.now())
 
     def clear(self) -> None:
         self._pages.cache_clear()
@@ -209,11 +211,14 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
             base, overview = base_queue(name), cache(_read_overview)
             empty_queue = {"queue": base, **EMPTY_STATS, "hour": HourlyActivity()}
             total = overview.queues.get(base, empty_queue)
+            counted_at = overview.now  # each cached result has its own time
+            tenants: list[Row] = []
             if base == name and total["tenants"]:  # their jobs have no common claim order
                 now, tenants = cache(Views.tenant_stats, name, _MAX_TENANTS)
             else:
                 now, jobs, *_ = cache.job_list(_read_live_jobs, name)
-                tenants = [] if base == name else cache(Views.tenant_stats, name, 1)[1]
+                if base != name:
+                    counted_at, tenants = cache(Views.tenant_stats, name, 1)
             charts = cache(read_queue_charts, name, span) if base == name else []
     except Busy as error:
         if not timed_out(error):
@@ -222,6 +227,7 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
         return {"queue": {"queue": name, "paused": None}, "jobs": None}
     return {
         "now": now,
+        "counted_at": counted_at,
         "queue": total if base == name else tenants[0],
         "base": None if base == name else total,
         "tenants": tenants if base == name else [],
@@ -231,26 +237,6 @@ def _queue_page(cache: CachedViews, params: QueryParams) -> Context:
         "span": span,
         "charts": charts,
     }
-
-
-def _dead_page(cache: CachedViews, params: QueryParams) -> Context:
-    queue, tenant = params.get("queue"), params.get("tenant") or None
-    now, errors = cache(Views.dead_errors, queue, _MAX_ERROR_GROUPS, tenant)
-    return {"now": now, "errors": errors, "queue": queue, "tenant": tenant}
-
-
-def _read_error_group(views: Views, queue: str, error: str) -> tuple[int, list[Row]]:
-    newest = [job_id for _, job_id, _ in nlargest(MAX_JOBS, views.error_group(queue, error))]
-    jobs = views.jobs(newest, f"state = 'dead' AND {views.in_queue(queue)}", whole=False)
-    return views.now(), sorted(jobs, key=itemgetter("died_at", "job_id"), reverse=True)
-
-
-def _error_group_page(cache: CachedViews, params: QueryParams) -> Context:
-    queue, error = params.get("queue", ""), params.get("error", "")
-    now, jobs = cache.job_list(_read_error_group, queue, error)
-    # A group's text has "..." where its errors differ, so only a part of it can be searched for.
-    common_text = max(re.split(r"\.{3,}", error), key=len).strip()
-    return {"now": now, "queue": queue, "error": error, "jobs": jobs, "common_text": common_text}
 
 
 def _read_job(views: Views, queue: str | None, job_id: int) -> Context | None:
@@ -312,7 +298,7 @@ def _revived_at(attempt: Row, following: Row | None, job: Row | None) -> int | N
 
 
 def _job_page(cache: CachedViews, params: QueryParams) -> Context:
-    job_id, queue = params.get("id", ""), params.get("queue") or None
+    job_id, queue = params.get("id", "").strip(), params.get("queue") or None
     # A bigint has at most 19 digits.
     is_valid_id = job_id.isdecimal() and len(job_id) < 20
     context = cache(_read_job, queue, int(job_id)) if is_valid_id else None
@@ -364,8 +350,6 @@ def _streams_page(cache: CachedViews, params: QueryParams) -> Context:
 PAGES: dict[str, Page] = {
     "queues": Page("queues", _queues_page),
     "queue": Page("queue", _queue_page),
-    "dead": Page("dead", _dead_page),
-    "alike": Page("error_group", _error_group_page),
     "job": Page("job", _job_page),
     "workers": Page("workers", _workers_page),
     "schedules": Page("schedules", _schedules_page),
@@ -404,7 +388,12 @@ def parse_choice(params: QueryParams, name: str, choices: Sequence[str], default
 
 
 def parse_filter(
-    params: QueryParams, others: Collection[str], *, payloads: bool, completed: bool = False
+    cache: CachedViews,
+    params: QueryParams,
+    others: Collection[str],
+    *,
+    payloads: bool,
+    completed: bool = False,
 ) -> tuple[JobFilter, dict[str, str]]:
     """Return the filter in a URL, and the parameters that it consists of.
 
@@ -427,7 +416,7 @@ def parse_filter(
             "This dashboard hides payloads, so it cannot filter by task or payload text. "
             "Remove the parameters 'task' and 'payload'.",
         )
-    texts = {name: text for name, text in criteria.items() if name != "id"}
+    texts = {name: text for name, text in criteria.items() if name not in ("id", *_PERIOD)}
     job_id = parse_id(criteria["id"]) if "id" in criteria else None
     if texts.get("condition") == "completed":
         if not completed:
@@ -436,7 +425,12 @@ def parse_filter(
     with bad_request():
         if "queue" in texts and "tenant" in texts:
             texts["queue"] = tenant_queue_name(texts["queue"], texts.pop("tenant"))
-        return JobFilter(job_id=job_id, short_task=True, **texts), criteria
+        since, before = (
+            to_unix(past_time(criteria[name]), cache.now()) if name in criteria else None
+            for name in _PERIOD
+        )
+        selected = JobFilter(job_id=job_id, short_task=True, since=since, before=before, **texts)
+    return selected, criteria
 
 
 def _read_page(views: Views, job_filter: JobFilter, after: str | None) -> JobPage:
@@ -451,6 +445,7 @@ def _read_completed(views: Views, job_filter: JobFilter, after: str | None) -> J
 
 def _read_tabs(views: Views, queue: str | None, payloads: bool) -> Context:
     """Read the counts and suggestions. The list of jobs works without them."""
+    now = views.now()
     counts: dict[str, Count] = {}
     queues: set[str] = set()
     tasks: set[str] = set()
@@ -463,12 +458,18 @@ def _read_tabs(views: Views, queue: str | None, payloads: bool) -> Context:
         has_history = any(
             is_in_queue(name, queue) or name == base_queue(queue or "") for name in recorded
         )
-    return {"counts": counts, "queues": queues, "tasks": tasks, "has_history": has_history}
+    return {
+        "now": now,
+        "counts": counts,
+        "queues": queues,
+        "tasks": tasks,
+        "has_history": has_history,
+    }
 
 
 def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Context:
     others = ("after", "did", "took", "of")
-    job_filter, criteria = parse_filter(params, others, payloads=payloads, completed=True)
+    job_filter, criteria = parse_filter(cache, params, others, payloads=payloads, completed=True)
     after = params.get("after") or None
     is_search = not _SEARCH_CRITERIA.isdisjoint(criteria) or job_filter.tenant is not None
     is_completed = criteria.get("condition") == "completed"
@@ -481,6 +482,7 @@ def jobs_page(cache: CachedViews, params: QueryParams, *, payloads: bool) -> Con
         by_id = cache(_read_job, job_filter.queue, job_filter.job_id)
     return {
         "now": page.now,
+        "counted_at": tabs["now"],
         "page": page,
         "after": after,
         "criteria": criteria,

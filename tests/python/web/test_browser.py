@@ -170,6 +170,7 @@ def test_find_and_cancel_jobs_without_javascript(browser, store, clock, target):
         page.get_by_role("button", name="Cancel and delete 2 jobs").click()
         expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 2")
         expect(page.get_by_label("Payload contains")).to_have_value("u7@")
+        page.get_by_text("Act on all matching jobs").click()
         page.get_by_role("link", name="Cancel and delete all matching jobs").click()
         page.get_by_role("button", name="Cancel and delete 32 jobs").click()
         expect(page.get_by_role("status")).to_have_text("Jobs cancelled: 32")

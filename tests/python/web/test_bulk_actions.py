@@ -6,6 +6,8 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.ops.connections import connect_views
+from alkstore.ops.error_groups import find_groups
+from alkstore.ops.job_filter import JobFilter
 from tests.python.helpers.batches import (
     bury,
     dead_ids,
@@ -39,12 +41,13 @@ def test_error_groups_add_up_across_ranges(store, clock, target):
     clock.advance(9)
     newest = bury(queue, 3, "no order 2000")[-1]
     with connect_views(target, "alkstore") as views:
-        now, groups = views.dead_errors(None, 2)
-    assert [(group["queue"], group["jobs"]) for group in groups] == [("q", 7), ("other", 5)]
+        now, groups = find_groups(views, JobFilter(), 2)
+    assert [(group["queue"], group["jobs"]) for group in groups] == [("q", 12), ("q", 1)]
     assert groups[0] == {
         "queue": "q",
         "error": "no order ...",
-        "jobs": 7,
+        "jobs": 12,
+        "queues": [{"queue": "q", "jobs": 7}, {"queue": "other", "jobs": 5}],
         "first_at": now - 9,
         "last_at": now,
         "job_id": newest,
