@@ -8,6 +8,8 @@ from random import Random
 import pytest
 
 from alkstore.ops.connections import connect_views
+from alkstore.ops.error_groups import find_groups
+from alkstore.ops.job_filter import JobFilter
 
 # Each group's text in the dashboard, and its errors.
 SIMILAR = {
@@ -52,7 +54,9 @@ def fail_with(queue, errors):
 def read(target):
     """Return the dashboard's groups as (queue, text, jobs), and doctor's detail for each queue."""
     with connect_views(target, "alkstore") as views:
-        groups = [(g["queue"], g["error"], g["jobs"]) for g in views.dead_errors(None, 99)[1]]
+        groups = [
+            (g["queue"], g["error"], g["jobs"]) for g in find_groups(views, JobFilter(), 99)[1]
+        ]
         found = [row for row in views.findings()[1] if row["finding"] == "dead letters"]
     return groups, {row["subject"]: row["detail"] for row in found}
 
@@ -72,7 +76,7 @@ def test_other_differences_keep_errors_apart(target, store):
     for number, (first, second) in enumerate(DISTINCT):
         fail_with(store.queue(str(number)), [first, first, second])
     groups, details = read(target)
-    assert len(groups) == 2 * len(DISTINCT)
+    assert len(groups) == len({error for pair in DISTINCT for error in pair})
     assert details == {
         str(number): f"3 dead jobs, 2 with the error: {first}"
         for number, (first, _) in enumerate(DISTINCT)
