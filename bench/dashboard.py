@@ -1,12 +1,12 @@
 """Time of every dashboard page, uncached, with 2,000 tenants and 200,000 jobs.
 
-    python -m bench dashboard [--engine sqlite] [--jobs 200000] [--tenants 2000] [--seed URL]
+    python -m bench dashboard [--engine sqlite] [--jobs 200000] [--tenants 2000] [--seed FILE]
 
 The data includes dead jobs, batches, history, and a week of statistics for 50 tasks, one of which
 is four times slower today. Each request goes to a new application, so its time includes connecting
 and compiling templates. Times are medians, and CPU time includes the server's.
 
-`--seed` only fills a new database, for `alkstore web`. It stops that database's clock for good.
+`--seed` only creates a SQLite file with this data and a stopped clock, for `alkstore web`.
 """
 
 from __future__ import annotations
@@ -17,13 +17,13 @@ import sqlite3
 import time
 from collections import Counter
 from functools import partial
+from pathlib import Path
 from statistics import median
 
 from starlette.testclient import TestClient
 
 import alkstore
 import alkstore.web
-from alkstore.ops.connections import connect_views
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
 from bench.harness.rounds import interleave
@@ -43,11 +43,8 @@ ERRORS = (
 
 
 def seed(url: str, jobs: int = 200_000, tenants: int = 2000) -> list[str]:
-    """Fill a new database, and return the paths of the dashboard's pages."""
+    """Fill a new database, stop its clock, and return the paths of the dashboard's pages."""
     alkstore.install(url)
-    with connect_views(url, "alkstore") as views:
-        if views.stats()[1]:
-            raise SystemExit("The database already has queues. Use a new database.")
     with alkstore.open(url) as store:
         clock = Clock(url)
         add_statistics(store, clock)
@@ -167,10 +164,13 @@ def main() -> None:
     parser = options.parser(__doc__, rounds=3, engine=True)
     parser.add_argument("--jobs", type=options.positive(int), default=200_000)
     parser.add_argument("--tenants", type=options.positive(int), default=2000)
-    parser.add_argument("--seed", metavar="URL", help="only fill this new database")
+    parser.add_argument("--seed", metavar="FILE", type=Path, help="only create this file")
     args = parser.parse_args()
     if args.seed:
-        print(*(f"/{path}" for path in seed(args.seed, args.jobs, args.tenants)), sep="\n")
+        if args.seed.exists() or not args.seed.parent.is_dir():
+            parser.error("--seed needs a new file in an existing folder")
+        for path in seed(str(args.seed.resolve()), args.jobs, args.tenants):
+            print(f"/{path}")
         return
     with temporary_databases(args.engine) as databases:
         for database in databases:

@@ -1,4 +1,4 @@
-"""Take the screenshots of the dashboard: docs/web.png, web-dark.png and web-jobs.png.
+"""Take the dashboard's screenshots: docs/web.png, web-dark.png, web-jobs.png and web-tasks.png.
 
     python -m docs.site.screenshots
 
@@ -11,6 +11,7 @@ import tempfile
 from pathlib import Path
 
 import alkstore
+from bench.dashboard import add_statistics
 from tests.python.helpers.browser import browsing, served
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.sample_data import create_sample_data, task
@@ -18,7 +19,7 @@ from tests.python.helpers.sample_data import create_sample_data, task
 ROOT = Path(__file__).resolve().parents[2]
 
 
-def main() -> None:
+def capture_overview_and_jobs() -> None:
     with tempfile.TemporaryDirectory() as folder:
         target = str(Path(folder, "shop.db"))
         with alkstore.open(target) as store:
@@ -44,5 +45,19 @@ def main() -> None:
             page.screenshot(path=ROOT / "docs/web-jobs.png")
 
 
+def capture_tasks() -> None:
+    with tempfile.TemporaryDirectory() as folder:
+        target = str(Path(folder, "shop.db"))
+        with alkstore.open(target) as store:
+            add_statistics(store, Clock(target))
+        with served(target, "--write") as link, browsing() as browser:
+            page = browser.new_page(viewport={"width": 1140, "height": 760})
+            page.goto(link)
+            page.wait_for_url("**/")
+            page.goto(f"{page.url}tasks")
+            page.screenshot(path=ROOT / "docs/web-tasks.png")
+
+
 if __name__ == "__main__":
-    main()
+    capture_overview_and_jobs()
+    capture_tasks()

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator, Mapping
+from contextlib import suppress
 from functools import partial
 from itertools import islice
 from operator import itemgetter
@@ -181,8 +182,10 @@ def confirm_page(
     job_filter, criteria = parse_filter(cache, params, ("action", "after"), payloads=payloads)
     action = _action(params if form is None else form)
     # An age such as 2h becomes a fixed time, so that no job drops out before the user confirms.
-    period = {"since": job_filter.since, "before": job_filter.before}
-    criteria |= {name: format_iso(at) for name, at in period.items() if at is not None}
+    for name, at in (("since", job_filter.since), ("before", job_filter.before)):
+        with suppress(OverflowError):  # outside the years 1 to 9999, where no job died
+            if text := format_iso(at):
+                criteria[name] = text
     position = _position(criteria, params)
     context = {"action": action, "criteria": criteria, "position": position, "live": False}
     with bad_request():

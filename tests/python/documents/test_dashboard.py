@@ -68,7 +68,7 @@ def test_the_dashboard_mounts_in_starlette(sqlite_path: Path) -> None:
     exec(STARLETTE.replace(URL, str(sqlite_path)), {"site": site})  # noqa: S102
     browser = client(site)
     assert browser.get("/jobs").headers["location"] == "http://testserver/jobs/"
-    assert Page(browser.get("/jobs/").text).links[:3] == ["./", "jobs", "dead"]
+    assert Page(browser.get("/jobs/").text).links[:3] == ["./", "tasks", "jobs"]
     assert browser.get("/jobs/static/style.css").status_code == 200
     answer = browser.post("/jobs/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
     assert answer.headers["location"] == "queue?queue=q&did=pause&took=1"

@@ -92,19 +92,41 @@ def test_pages_have_a_dark_mode_and_fit_a_narrow_screen(
         assert len(papers) == 2
         paths = ["", "dead", "workers", f"queue?queue={long}", f"job?queue={long}&id={job_id}"]
         paths += ["schedules", "streams", f"jobs?queue={long}", f"confirm?action=cancel&key={long}"]
-        paths += ["jobs?condition=completed"]
+        paths += ["jobs?condition=completed", "tasks", "batches"]
         for width in (1280, 390):
             page.set_viewport_size({"width": width, "height": 800})
             for path in paths:
                 page.goto(root + path)
                 page.evaluate("document.querySelectorAll('.confirm').forEach((d) => d.open = true)")
                 assert page.evaluate("document.documentElement.scrollWidth") == width, path
+                assert [page.locator(s).count() for s in ("h1", "summary a")] == [1, 0], path
         for path in ("jobs?queue=emails", "dead?queue=emails", "job?queue=emails&id=60"):
             page.goto(root + path)
             box = page.get_by_text("SMTPRecipientsRefused").first.bounding_box()
             assert box is not None
             assert 0 <= box["x"] < box["x"] + box["width"] <= 390, path
             assert box["y"] + box["height"] < 800, path
+
+
+@pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+def test_names_counts_and_tabs_fit_a_desktop_screen(page, store, target):
+    queue = store.queue("webhooks").tenant("0b9d6c1e-5f0a-4c57-9d0e-3a7b1c2d4e5f")
+    queue.enqueue_batch([1, 2])
+    queue.claim_one("w").fail("no")
+    page.set_viewport_size({"width": 1440, "height": 800})
+    with served(target, "--write") as link:
+        page.goto(link)
+        page.wait_for_url("**/")
+        root = page.url
+        for path, cell in (("queue?queue=webhooks", ".tenants tbody th"), ("jobs", ".name")):
+            page.goto(root + path)
+            assert page.locator(cell).first.evaluate("e => e.scrollWidth <= e.clientWidth"), path
+        expect(page.locator(".bulk :is(a, button):visible")).to_have_count(0)
+        page.locator(".tabs b").evaluate_all("all => all.forEach(e => e.textContent = '1,000+')")
+        assert len({tab.bounding_box()["y"] for tab in page.locator(".tabs a").all()}) == 1
+        page.goto(root + "dead")
+        lines = "e => (e.textContent = '1,234,567', e.getClientRects().length)"
+        assert page.locator("article > b a").evaluate(lines) == 1
 
 
 def test_a_refresh_reports_a_database_outage(

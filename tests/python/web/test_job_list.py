@@ -208,7 +208,9 @@ def test_hidden_payloads_cannot_be_seen_or_searched(app, store, target):
     store.queue("q").enqueue({"task": "secret", "args": ["secret"]})
     bound = get(app, "confirm?action=cancel").fields["bound"]
     hidden = client(web.app(target, write=True, payloads=False))
-    assert get(hidden, "jobs").fields.keys() == {"queue", "tenant", "key", "id", "error", "job"}
+    page = get(hidden, "jobs")
+    assert page.fields.keys() == {"queue", "tenant", "key", "id", "error", "since", "before", "job"}
+    assert "tasks" not in page.links
     for answer in (
         hidden.get("/jobs"),
         hidden.get("/job?queue=q&id=1"),
@@ -237,3 +239,21 @@ def test_actions_need_write_mode_and_the_same_origin(app, store, target):
     assert read_only.get("/confirm?action=cancel").status_code == 404
     assert post(read_only, "apply", **fields).status_code == 404
     assert store.queue("q").get_job(1) is not None
+
+
+@on_sqlite
+def test_an_id_may_have_spaces_around_it(app, store):
+    store.queue("q").enqueue(1)
+    assert ids(get(app, "jobs?id=+1+")) == [1]
+    assert "q job 1 ready" in get(app, "job?id=+1%09").text
+
+
+@on_sqlite
+def test_cached_counts_show_when_they_were_read(app, store, clock, monkeypatch):
+    monkeypatch.setattr(cache, "_TTL_FACTOR", 10**9)
+    store.queue("q").enqueue(1)
+    get(app, "")
+    assert "Counted" not in get(app, "jobs").text
+    clock.advance(40)
+    assert "No activity 01:46:40 UTC" in get(app, "queue?queue=q").text
+    assert "Counted 40s ago" in get(app, "jobs?condition=ready").text

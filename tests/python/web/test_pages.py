@@ -113,7 +113,8 @@ def test_the_pages_show_an_hour_of_sample_activity(
 def test_findings_are_shown_with_their_remedies(target: str) -> None:
     page = seen(target, "/", write=True)
     assert page.text.startswith("2 problems · ")
-    assert " no worker q for 2m: 3 start one unswept q o outbox q 2 past sweep q" in page.text
+    assert " no worker q for 2m: 3 List the ready jobs start one " in page.text
+    assert " unswept q o outbox q 2 past sweep q" in page.text
     assert page.forms == ["sweep?queue=q", "sweep?queue=__alkstore_outbox_o"]
     own = seen(target, "/queue?queue=__alkstore_outbox_o")
     assert " unswept o outbox 1 past sweep o Trends" in own.text
@@ -281,7 +282,7 @@ def test_names_errors_and_payloads_are_escaped(target: str, store: alkstore.Stor
             todo += Page(answer.text).links
     assert {path.partition("?")[0] for path in met} == {
         *("./", "dead", "workers", "queue", "alike", "job"),
-        *("jobs", "confirm", "schedules", "streams", "tasks"),
+        *("jobs", "confirm", "schedules", "streams", "tasks", "batches"),
     }
 
 
@@ -306,8 +307,8 @@ def test_invalid_utf_8_does_not_break_a_page(target: str, store: alkstore.Store)
             VALUES ('q', 1, 1, CAST(X'fc0a' AS TEXT))""")
     assert [row[0] for row in seen(target, "/").rows] == ["Queue", "q", "\\udcffq"]
     links = seen(target, "/dead").links
-    assert "alike?queue=q&error=%5Cxfc" in links
-    assert seen(target, "/alike?queue=q&error=%5Cxfc").rows[1][:2] == ["1", "dead"]
+    assert "alike?error=%5Cxfc" in links
+    assert seen(target, "/alike?error=%5Cxfc").rows[1][:2] == ["1", "dead"]
 
 
 @pytest.mark.parametrize(

@@ -19,7 +19,7 @@ def test_a_queue_leads_to_its_largest_tenants_and_their_jobs(target, store, cloc
     assert row[0] == "q each tenant is limited to 3 at once 22 tenants"
     page = seen(target, "/queue?queue=q")
     assert "the 20 largest backlogs of 22" in page.text
-    assert page.rows[1] == ["a/../b'\" <script> limited to 3 at once, the default", "0s", "3"]
+    assert page.rows[1] == ["a/../b'\" <script>", "0s", "3"]
     link = page_url("queue", queue.tenant(ODD).name)
     assert link in page.links
     assert len(seen(target, f"/{link}").rows) == 1 + 3
@@ -66,7 +66,7 @@ def test_dead_and_completed_jobs_include_tenants(target, store, clock):
     assert (
         "Retry 3 jobs? This applies to the dead jobs in the queue q and its tenants" in confirmation
     )
-    revive = seen(target, "/dead", write=True).forms[0]
+    revive = seen(target, "/dead?queue=q", write=True).forms[1]
     answer = client(web.app(target, write=True)).post(f"/{revive}", headers=SAME_ORIGIN_HEADERS)
     assert answer.headers["location"].endswith("queue=q&did=revive&took=3")
 
@@ -86,9 +86,9 @@ def test_the_tenant_filter_covers_all_queues(target, store, clock):
     confirmation = seen(target, "/confirm?action=revive&tenant=a", write=True).text
     assert "Retry 2 jobs?" in confirmation
     assert "all queues where: the tenant is a" in confirmation
-    revive = seen(target, "/dead?tenant=a", write=True).forms[0]
+    revive = seen(target, "/dead?tenant=a", write=True).forms[1]
     answer = client(web.app(target, write=True)).post(f"/{revive}", headers=SAME_ORIGIN_HEADERS)
-    assert answer.headers["location"].endswith("did=revive&took=1")
+    assert answer.headers["location"].endswith("dead?tenant=a&did=revive&took=2")
 
 
 def test_a_shared_limit_is_shown_for_the_queue_and_its_tenants(target, store):

@@ -21,7 +21,7 @@ async function refresh() {
   if (response.redirected) return location.reload(); // the session expired, so show the login page
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   const fresh = page.querySelector("main");
-  if (!response.ok || !fresh) throw (fresh ?? page.body).textContent.trim();
+  if (!response.ok || !fresh) throw (fresh?.querySelector("p") ?? page.body).textContent.trim();
   if (isInUse(main)) return; // the user began while the page was loading
   // Keep each section expanded or collapsed as the user left it.
   const open = new Map([...main.querySelectorAll("details")].map((d) => [d.dataset.key, d.open]));

@@ -1,0 +1,54 @@
+"""Dead jobs are grouped across queues, and selected by their time of death."""
+
+import pytest
+
+from alkstore import web
+from tests.python.helpers.batches import bury, dead_ids
+from tests.python.helpers.html import client
+from tests.python.web.test_job_list import confirm, get, ids, on_sqlite, post
+
+
+@pytest.fixture
+def app(target, store, clock):
+    """Job 1 died two hours ago, and jobs 2 to 4 just now."""
+    bury(store.queue("a"), 1, "boom")
+    clock.advance(7200)
+    bury(store.queue("a"), 2, "boom")
+    bury(store.queue("b").tenant("t"), 1, "boom")
+    return client(web.app(target, write=True))
+
+
+@pytest.mark.parametrize("action", ["revive", "discard"])
+def test_an_action_on_a_group_affects_the_jobs_that_were_shown(app, store, clock, action):
+    assert " 4 boom a (3), b (1), first failed 2h ago" in get(app, "dead").text
+    page = get(app, "dead?queue=&since=1h")
+    assert "Permanently delete 3 jobs in 2 queues" in page.text
+    assert {"dead?queue=b&since=1h", "alike?since=1h&error=boom"} <= {*page.links}
+    assert ids(get(app, "alike?since=1h&error=boom")) == [2, 3, 4]
+    clock.advance(7200)
+    bury(store.queue("a"), 1, "boom")
+    [form] = [form for form in page.forms if form.startswith(action)]
+    assert post(app, form).headers["location"] == f"dead?since=1h&did={action}&took=3"
+    assert sorted(dead_ids(store.queue("a"))) == [1, 5]
+
+
+def test_the_jobs_page_selects_by_time_of_death(app, clock):
+    page = get(app, "jobs?since=1h")
+    assert ids(page) == [2, 3, 4]
+    assert "jobs?condition=ready" in page.links
+    assert ids(get(app, "jobs?condition=dead&before=2001-09-09 02:00")) == [1]
+    page = get(app, "confirm?action=revive&since=1h")
+    assert "the job died at or after 2001-09-09T02:46:40Z" in page.text
+    clock.advance(7200)
+    assert confirm(app, page).endswith("did=revive&took=3")
+
+
+@on_sqlite
+def test_an_invalid_period_is_refused(app):
+    for query in ("since=yesterday", "before=5", "since=1h&before=2h", "since=%00"):
+        for path in ("/dead?", "/alike?", "/jobs?", "/confirm?action=discard&"):
+            assert app.get(path + query).status_code == 400, path + query
+        assert post(app, f"discard?error=boom&until=2000000000&{query}").status_code == 400
+    assert app.get("/jobs?condition=ready&since=1h").status_code == 400
+    for since in ("0001-01-01", "99999999999d", "9999-12-31T23:59-12:00"):
+        assert app.get(f"/confirm?action=discard&since={since}").status_code in (200, 400)
