@@ -132,6 +132,8 @@ def test_names_counts_and_tabs_fit_a_desktop_screen(page, store, target):
 def test_a_refresh_reports_a_database_outage(
     page: Page, complaints: list[str], store: alkstore.Store, target: str
 ) -> None:
+    # The fake clock would reach the request's timeout before a busy server answers.
+    page.add_init_script("const send = fetch; window.fetch = (url) => send(url)")
     store.queue("emails").enqueue(1)
     with served(target) as link:
         page.goto(link)

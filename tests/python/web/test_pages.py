@@ -117,7 +117,7 @@ def test_findings_are_shown_with_their_remedies(target: str) -> None:
     assert " unswept q o outbox q 2 past sweep q" in page.text
     assert page.forms == ["sweep?queue=q", "sweep?queue=__alkstore_outbox_o"]
     own = seen(target, "/queue?queue=__alkstore_outbox_o")
-    assert " unswept o outbox 1 past sweep o Trends" in own.text
+    assert " unswept o outbox 1 past List the expired jobs sweep o Trends" in own.text
 
 
 def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -> None:
@@ -308,7 +308,7 @@ def test_invalid_utf_8_does_not_break_a_page(target: str, store: alkstore.Store)
     assert [row[0] for row in seen(target, "/").rows] == ["Queue", "q", "\\udcffq"]
     links = seen(target, "/dead").links
     assert "alike?error=%5Cxfc" in links
-    assert seen(target, "/alike?error=%5Cxfc").rows[1][:2] == ["1", "dead"]
+    assert seen(target, "/alike?error=%5Cxfc").rows[1][:3] == ["1", "q", "dead"]
 
 
 @pytest.mark.parametrize(
