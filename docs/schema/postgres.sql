@@ -267,6 +267,34 @@ BEGIN
   RETURN new_id;
 END $$;
 
+CREATE TABLE alkstore._task_activity (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    task text NOT NULL COLLATE pg_catalog."C",
+    period_s bigint NOT NULL,
+    started_at timestamp with time zone NOT NULL,
+    done bigint NOT NULL,
+    retried bigint NOT NULL,
+    failed bigint NOT NULL,
+    took_ms numeric NOT NULL,
+    waited_ms numeric NOT NULL,
+    took jsonb NOT NULL,
+    waited jsonb NOT NULL
+);
+
+CREATE FUNCTION alkstore._add_task_activity(parts alkstore._task_activity[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  INSERT INTO alkstore._task_activity AS a (queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT p.queue, p.task, p.period_s, p.started_at, sum(p.done), sum(p.retried), sum(p.failed), sum(p.took_ms), sum(p.waited_ms),
+    alkstore._sum_durations(array_agg(p.took)), alkstore._sum_durations(array_agg(p.waited))
+  FROM unnest(parts) p GROUP BY 1, 2, 3, 4 ORDER BY 1, 2, 3, 4
+  ON CONFLICT ON CONSTRAINT _task_activity_pkey DO UPDATE SET
+    done = a.done + excluded.done, retried = a.retried + excluded.retried, failed = a.failed + excluded.failed,
+    took_ms = a.took_ms + excluded.took_ms, waited_ms = a.waited_ms + excluded.waited_ms,
+    took = alkstore._sum_durations(ARRAY[a.took, excluded.took]), waited = alkstore._sum_durations(ARRAY[a.waited, excluded.waited]);
+END $$;
+
 CREATE FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) RETURNS record
     LANGUAGE plpgsql
     AS $$
@@ -852,6 +880,41 @@ BEGIN
   RETURN checked;
 END $$;
 
+CREATE FUNCTION alkstore._check_count(name text, value jsonb, maximum bigint) RETURNS bigint
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+BEGIN
+  IF jsonb_typeof(value) = 'number' THEN
+    IF value::numeric BETWEEN 0 AND maximum AND value::numeric = trunc(value::numeric) THEN
+      RETURN value::bigint;
+    END IF;
+  END IF;
+  RAISE EXCEPTION 'invalid_option: % must be a whole number from 0 to %', name, maximum
+    USING ERRCODE = 'AK003', HINT = 'The value is ' || left(value::text, 100) || '.';
+END $$;
+
+CREATE FUNCTION alkstore._check_durations(entry jsonb, name text, OUT histogram jsonb, OUT total_ms numeric) RETURNS record
+    LANGUAGE plpgsql IMMUTABLE
+    AS $_$
+DECLARE
+  given jsonb := coalesce(nullif(entry -> name, 'null'), '{}');
+BEGIN
+  IF (CASE WHEN jsonb_typeof(given) <> 'object' THEN true
+    ELSE (SELECT count(*) > 256 OR bool_or(ms !~ '^(0|[1-9][0-9]{0,14})$') FROM jsonb_object_keys(given) ms) END)
+  THEN
+    RAISE EXCEPTION 'invalid_option: % must be an object with at most 256 keys, which are whole numbers of milliseconds', name
+      USING ERRCODE = 'AK003', HINT = 'For example, {"40": 2} counts two attempts of 40 ms. A key has at most 15 digits.';
+  END IF;
+  SELECT coalesce(jsonb_object_agg(s.ms, s.n), '{}'), coalesce(sum(s.exact_ms), 0) INTO histogram, total_ms
+  FROM (
+    SELECT alkstore._round_ms(e.key::bigint) AS ms, sum(n) AS n, sum(e.key::numeric * n) AS exact_ms
+    FROM jsonb_each(given) e, alkstore._check_count('each count in ' || name, e.value, 2147483647) n
+    WHERE n > 0 GROUP BY 1) s;
+  IF entry -> (name || '_ms') <> 'null' THEN
+    total_ms := alkstore._check_count(name || '_ms', entry -> (name || '_ms'), 9007199254740991)::numeric;
+  END IF;
+END $_$;
+
 CREATE FUNCTION alkstore._check_histogram(name text, histogram bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql IMMUTABLE
     AS $$
@@ -1007,6 +1070,41 @@ BEGIN
   END IF;
   RETURN serial_key;
 END $$;
+
+CREATE FUNCTION alkstore._check_tasks(tasks text) RETURNS SETOF alkstore._task_activity
+    LANGUAGE plpgsql IMMUTABLE
+    AS $_$
+DECLARE
+  entries jsonb;
+  entry jsonb;
+  problem text := 'For example: [{"task": "send", "done": 1}]';
+BEGIN
+  BEGIN
+    entries := tasks::jsonb;
+  EXCEPTION WHEN data_exception OR statement_too_complex THEN
+    problem := 'The value is not valid JSON, or contains a NUL character.';
+  END;
+  IF jsonb_typeof(entries) IS DISTINCT FROM 'array' OR entries -> 256 IS NOT NULL OR entries @? 'strict $[*] ? (@.type() != "object")' THEN
+    RAISE EXCEPTION 'invalid_option: tasks must be a JSON array of at most 256 objects' USING ERRCODE = 'AK003', HINT = problem;
+  END IF;
+  FOR entry IN SELECT jsonb_array_elements(entries) LOOP
+    problem := (SELECT min(k) FROM jsonb_object_keys(entry - '{task,done,retried,failed,took,waited,took_ms,waited_ms}'::text[]) k);
+    IF problem IS NOT NULL THEN
+      RAISE EXCEPTION 'invalid_option: an entry of tasks has the unknown key %', quote_literal(left(problem, 100))
+        USING ERRCODE = 'AK003', HINT = 'The keys are task, done, retried, failed, took, waited, took_ms and waited_ms.';
+    ELSIF (jsonb_typeof(entry -> 'task') IN ('string', 'null')) IS NOT TRUE THEN
+      RAISE EXCEPTION 'invalid_option: each entry of tasks needs a task, which is a string or null'
+        USING ERRCODE = 'AK003', HINT = 'Use null for jobs without a task name.';
+    END IF;
+    RETURN QUERY
+    SELECT NULL::text, left(coalesce(entry ->> 'task', ''), 200), NULL::bigint, NULL::timestamptz,
+      alkstore._check_count('done', coalesce(nullif(entry -> 'done', 'null'), '0'), 2147483647),
+      alkstore._check_count('retried', coalesce(nullif(entry -> 'retried', 'null'), '0'), 2147483647),
+      alkstore._check_count('failed', coalesce(nullif(entry -> 'failed', 'null'), '0'), 2147483647),
+      t.total_ms, w.total_ms, t.histogram, w.histogram
+    FROM LATERAL alkstore._check_durations(entry, 'took') t, alkstore._check_durations(entry, 'waited') w;
+  END LOOP;
+END $_$;
 
 CREATE FUNCTION alkstore._check_ttl(ttl_s bigint) RETURNS bigint
     LANGUAGE plpgsql STABLE
@@ -1362,6 +1460,42 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._count_backlog(base text, moment timestamp with time zone, OUT jobs bigint, OUT capped boolean) RETURNS record
+    LANGUAGE plpgsql
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  first text := base || '/tenant=';
+  bound text := base || '/tenant>';
+BEGIN
+  SET LOCAL lock_timeout = '1ms';
+  WITH RECURSIVE tenant (name) AS (
+    (SELECT j.queue FROM alkstore._job j WHERE NOT j.ready AND j.queue >= first AND j.queue < bound ORDER BY j.queue LIMIT 1)
+    UNION ALL
+    SELECT f.queue FROM tenant t, LATERAL (
+      SELECT j.queue FROM alkstore._job j WHERE NOT j.ready AND j.queue > t.name AND j.queue < bound ORDER BY j.queue LIMIT 1) f
+  )
+  SELECT count(*) FILTER (WHERE e.due_at <= moment AND e.claim_expires_at IS NULL AND (e.expires_at < moment) IS NOT TRUE), count(*) = 250000
+  INTO jobs, capped
+  FROM (
+    SELECT j.due_at, j.claim_expires_at, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue = base
+    UNION ALL
+    SELECT j.due_at, j.claim_expires_at, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue >= first AND j.queue < bound
+    UNION ALL
+    SELECT j.due_at, j.claim_expires_at, j.expires_at FROM alkstore._job j WHERE NOT j.ready AND j.queue = base AND j.due_at <= moment
+    UNION ALL
+    SELECT d.due_at, d.claim_expires_at, d.expires_at FROM tenant t LEFT JOIN LATERAL (
+      SELECT j.due_at, j.claim_expires_at, j.expires_at FROM alkstore._job j
+      WHERE NOT j.ready AND j.queue = t.name AND j.due_at <= moment OFFSET 0) d ON true
+    LIMIT 250000) e;
+  -- Rolling back restores lock_timeout, also on a Citus node, and releases the table lock. The results are kept.
+  RAISE lock_not_available;
+EXCEPTION WHEN lock_not_available THEN
+  RETURN;
+END $$;
+
 CREATE FUNCTION alkstore._cut(error text) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT left(error, 65536) $$;
@@ -1408,6 +1542,7 @@ END $$;
 CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
     LANGUAGE plpgsql SECURITY DEFINER ROWS 10
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET jit TO 'off'
     AS $$
 DECLARE
   highest_job_id bigint := greatest(
@@ -2354,6 +2489,52 @@ CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
 
+CREATE FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  hour_ago timestamptz := date_bin('1 hour', moment - interval '1 hour', 'epoch');
+  day_ago timestamptz := date_bin('6 hours', moment - interval '24 hours', 'epoch');
+  oldest timestamptz := date_bin('6 hours', moment - interval '192 hours', 'epoch');
+  length_s bigint;
+  cutoff timestamptz;
+  part alkstore._task_activity;
+  parts alkstore._task_activity[];
+BEGIN
+  FOR length_s, cutoff IN VALUES (300::bigint, hour_ago), (3600, day_ago), (21600, oldest) LOOP
+    PERFORM FROM alkstore._task_activity a
+    WHERE a.period_s = length_s AND a.started_at < cutoff AND length(a.queue) >= 0 ORDER BY a.started_at LIMIT 1;
+    CONTINUE WHEN NOT FOUND;
+    EXIT WHEN NOT pg_try_advisory_xact_lock(hashtextextended('alkstore._task_activity', 0));
+    FOR part IN
+      DELETE FROM alkstore._task_activity a WHERE a.ctid = ANY (ARRAY(
+        SELECT o.ctid FROM alkstore._task_activity o WHERE o.period_s = length_s AND o.started_at < cutoff AND length(o.queue) >= 0
+        ORDER BY o.started_at LIMIT 500 FOR UPDATE SKIP LOCKED))
+      RETURNING a.*
+    LOOP
+      parts := parts || CASE
+        WHEN part.started_at < oldest THEN alkstore._with_key(part, part.queue, part.task, 0, 'epoch')
+        WHEN part.started_at < day_ago THEN alkstore._with_key(part, part.queue, part.task, 21600, date_bin('6 hours', part.started_at, 'epoch'))
+        ELSE alkstore._with_key(part, part.queue, part.task, 3600, date_bin('1 hour', part.started_at, 'epoch')) END;
+    END LOOP;
+  END LOOP;
+  IF parts IS NULL THEN
+    RETURN;
+  END IF;
+  PERFORM alkstore._add_task_activity(parts);
+  -- A name that has only its total left frees its place.
+  FOREACH part IN ARRAY parts LOOP
+    CONTINUE WHEN part.period_s > 0 OR part.task = '(other)';
+    DELETE FROM alkstore._task_activity a
+    WHERE a.queue = part.queue AND a.task = part.task AND a.period_s = 0
+      AND NOT EXISTS (SELECT FROM alkstore._task_activity d WHERE d.queue = part.queue AND d.task = part.task AND d.period_s > 0)
+    RETURNING a.* INTO part;
+    IF FOUND THEN
+      PERFORM alkstore._add_task_activity(ARRAY[alkstore._with_key(part, part.queue, '(other)', 0, 'epoch')]);
+    END IF;
+  END LOOP;
+END $$;
+
 CREATE FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2759,6 +2940,15 @@ BEGIN
     END IF;
   END IF;
   written := alkstore._pages_read() - pages_before;
+END $$;
+
+CREATE FUNCTION alkstore._prune_backlog_samples(moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  DELETE FROM alkstore._backlog_sample s WHERE s.ctid = ANY (ARRAY(
+    SELECT o.ctid FROM alkstore._backlog_sample o WHERE o.sampled_at < moment - interval '192 hours' AND o.ready >= 0
+    ORDER BY o.sampled_at LIMIT 5000 FOR UPDATE SKIP LOCKED));
 END $$;
 
 CREATE FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp with time zone) RETURNS void
@@ -3265,7 +3455,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
       active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent,
-      shared_limits,set_progress,set_result,get_status,get_child_results}'),
+      check_in_tasks,shared_limits,set_progress,set_result,get_status,get_child_results}'),
     -- A scheduler reads schedules and locks to sleep until the next run is due or the leader's lock expires. Functions that a
     -- view calls, such as _now, run with the privileges of the role that reads the view, so they must be granted too.
     ('scheduler', '{schedule,unschedule,fire_schedules,lead_schedules,resign_schedules,payload_limit,schedules,locks,_now,
@@ -3275,12 +3465,22 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
       _jobs_by_claim,_jobs_by_death,_jobs_by_due,_jobs_by_expiry,_jobs_by_id,_jobs_by_queue_death,_jobs_by_serial_key,
       _jobs_by_error,_held_queues,limits,limit_usage,schedule_details,planned_runs,job_history,queue_settings,child_jobs,
       _postponed_parents,queue_totals,tenant_stats,schedule_status,batches,get_batch,shared_limits,
+      task_activity,task_stats,backlog_history,_summarize_durations,
       live_job_details,dead_job_details,finished_job_details,_task_name,get_job,get_history,get_status,get_child_results}'),
     ('operator', '{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,unsubscribe,set_payload_limit,
       notify_default,set_notify_default,reschedule,set_history,set_dead_notice,set_shared_limit,erase_tenant,purge_history}'),
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
 $$;
+
+CREATE FUNCTION alkstore._round_ms(ms bigint) RETURNS bigint
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+DECLARE
+  step bigint := 1::bigint << greatest(62 - position(B'1' IN (ms | 1)::bit(64)), 0);
+BEGIN
+  RETURN (ms + step / 2) / step * step;
+END $$;
 
 CREATE FUNCTION alkstore._rows_read() RETURNS bigint
     LANGUAGE sql
@@ -3296,6 +3496,29 @@ BEGIN
     runs := floor(extract(epoch FROM until - due.next_run_at) / due.interval_s)::bigint + 1;
     boundary := due.next_run_at + make_interval(secs => due.interval_s * (runs - 1));
   END IF;
+END $$;
+
+CREATE FUNCTION alkstore._sample_backlog(base text, moment timestamp with time zone) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  period timestamptz := date_bin('5 minutes', moment, 'epoch');
+  backlog record;
+BEGIN
+  IF EXISTS (SELECT FROM alkstore._backlog_sample s WHERE s.queue = base AND s.sampled_at = period)
+    OR current_setting('transaction_isolation') <> 'read committed'  -- another worker's sample could fail the check-in
+    OR NOT pg_try_advisory_xact_lock(hashtextextended('alkstore._backlog_sample', hashtextextended(base, 0) & 255))
+  THEN
+    RETURN;
+  END IF;
+  SELECT c.jobs, c.capped INTO backlog FROM alkstore._count_backlog(base, moment) c;
+  INSERT INTO alkstore._backlog_sample (queue, sampled_at, ready, capped)
+  SELECT base, period, backlog.jobs, backlog.capped WHERE backlog.jobs IS NOT NULL
+  ON CONFLICT DO NOTHING;
+  -- This keeps up with any number of queues. _prune_backlog_samples covers the queues that no longer check in.
+  DELETE FROM alkstore._backlog_sample s WHERE s.ctid = ANY (ARRAY(
+    SELECT o.ctid FROM alkstore._backlog_sample o WHERE o.queue = base AND o.sampled_at < moment - interval '192 hours'
+    ORDER BY o.sampled_at LIMIT 10 FOR UPDATE SKIP LOCKED));
 END $$;
 
 CREATE FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) RETURNS alkstore._schedule
@@ -3548,6 +3771,15 @@ BEGIN
     LIMIT 1);
 END $$;
 
+CREATE FUNCTION alkstore._sum_durations(histograms jsonb[]) RETURNS jsonb
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+BEGIN
+  RETURN (
+    SELECT coalesce(jsonb_object_agg(s.ms, s.n), '{}')
+    FROM (SELECT e.key AS ms, sum(e.value::bigint) AS n FROM unnest(histograms) h, jsonb_each(h) e GROUP BY e.key) s);
+END $$;
+
 CREATE FUNCTION alkstore._sum_up_activity(moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -3567,6 +3799,7 @@ BEGIN
   THEN
     RETURN;
   END IF;
+  PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
     SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
     WHERE (a.worker_id > '' AND a.minute <= last_over)
@@ -3588,6 +3821,19 @@ BEGIN
     workers = a.workers + excluded.workers, done = a.done + excluded.done, retried = a.retried + excluded.retried,
     failed = a.failed + excluded.failed, waited = alkstore._add_histograms(a.waited, excluded.waited),
     took = alkstore._add_histograms(a.took, excluded.took);
+END $$;
+
+CREATE FUNCTION alkstore._summarize_durations(histograms jsonb[]) RETURNS bigint[]
+    LANGUAGE plpgsql IMMUTABLE COST 10
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    AS $$
+BEGIN
+  RETURN (
+    SELECT ARRAY[min(r.ms) FILTER (WHERE r.rank >= r.total * 0.5), min(r.ms) FILTER (WHERE r.rank >= r.total * 0.95), min(r.total)::bigint]
+    FROM (
+      SELECT s.ms, sum(s.n) OVER (ORDER BY s.ms) AS rank, sum(s.n) OVER () AS total
+      FROM (SELECT e.key::bigint AS ms, sum(e.value::bigint) AS n FROM unnest(histograms) h, jsonb_each(h) e GROUP BY e.key) s) r);
 END $$;
 
 CREATE FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) RETURNS record
@@ -3889,6 +4135,10 @@ END $$;
 CREATE FUNCTION alkstore._wake_key(queue text) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT 7021796452614000 + (hashtext(queue) & 1023) $$;
+
+CREATE FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) RETURNS alkstore._task_activity
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT queue, task, period_s, started_at, a.done, a.retried, a.failed, a.took_ms, a.waited_ms, a.took, a.waited $$;
 
 CREATE FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) RETURNS text
     LANGUAGE plpgsql
@@ -4459,7 +4709,7 @@ BEGIN
     seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy,
     done = a.done + excluded.done, retried = a.retried + excluded.retried, failed = a.failed + excluded.failed,
     waited = alkstore._add_histograms(a.waited, excluded.waited), took = alkstore._add_histograms(a.took, excluded.took);
-  PERFORM alkstore._sum_up_activity(moment);
+  PERFORM alkstore._sum_up_activity(moment), alkstore._sample_backlog(alkstore._base_queue(queue), moment);
 END $$;
 
 COMMENT ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) IS 'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the
@@ -4477,6 +4727,65 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.check_in(''worker-1'', ''emails'', 8, busy => 3, done => 21, took => ''{0, 3, 18}'');';
+
+CREATE FUNCTION alkstore.check_in_tasks(queue text, tasks anycompatible) RETURNS void
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  base text := alkstore._base_queue(alkstore._check_name('queue', queue));
+  -- format() converts the argument, because a cast could be a function that the caller defined.
+  reports alkstore._task_activity[] := ARRAY(
+    SELECT r FROM alkstore._check_tasks(format('%s', tasks)) r ORDER BY r.task);
+  moment timestamptz;
+  part alkstore._task_activity;
+  parts alkstore._task_activity[];
+  name text;
+  names text[];  -- the queue's task names, which are read only if a report has a new one
+BEGIN
+  -- Without this lock, concurrent calls could each take the last free place for a name.
+  PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._task_activity ' || base, 0));
+  moment := alkstore._now();
+  PERFORM alkstore._merge_task_activity(moment);
+  FOREACH part IN ARRAY reports LOOP
+    name := part.task;
+    IF part.task <> '(other)' AND NOT EXISTS (SELECT FROM alkstore._task_activity a WHERE a.queue = base AND a.task = part.task) THEN
+      names := coalesce(names, ARRAY(
+        WITH RECURSIVE known (task) AS (
+          (SELECT a.task FROM alkstore._task_activity a WHERE a.queue = base ORDER BY a.task LIMIT 1)
+          UNION ALL
+          SELECT n.task FROM known k, LATERAL (
+            SELECT a.task FROM alkstore._task_activity a WHERE a.queue = base AND a.task > k.task ORDER BY a.task LIMIT 1) n)
+        SELECT k.task FROM known k WHERE k.task <> '(other)'));
+      IF part.task <> ALL (names) THEN
+        IF cardinality(names) < 200 THEN
+          names := names || part.task;
+        ELSE
+          name := '(other)';
+        END IF;
+      END IF;
+    END IF;
+    parts := parts || alkstore._with_key(part, base, name, 300, date_bin('5 minutes', moment, 'epoch'));
+  END LOOP;
+  PERFORM alkstore._add_task_activity(parts);
+END $$;
+
+COMMENT ON FUNCTION alkstore.check_in_tasks(queue text, tasks anycompatible) IS 'Reports ended attempts by task, for the `task_activity` and `task_stats` views. Call it with `check_in` if attempts
+have ended, outside any job''s transaction. A transaction that reports several queues must do so in the order of
+their base queues'' names.
+
+- `queue`: the queue. A tenant''s queue counts under its base queue.
+- `tasks`: a JSON array of at most 256 objects. Each has `task`, which is a name or null, and optionally the counts
+  `done`, `retried` and `failed`. The optional `took` and `waited` map up to 256 durations in milliseconds to counts,
+  and `took_ms` and `waited_ms` are their exact sums. A name is cut at 200 characters. A queue has at most 200 names,
+  and further ones count as `(other)`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.check_in_tasks(''emails'', ''[{"task": "send", "done": 3, "took": {"40": 2, "96": 1}}]'');';
 
 CREATE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -5585,8 +5894,9 @@ COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to proces
 `get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `set_progress`, `set_result`, `get_status`, `get_child_results`, `outbox_claim`, `outbox_claim_with_capacity`,
 `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `version` and the views `limits`, `limit_usage`,
-`shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call this function.
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_in_tasks`, `check_out`, `version` and the views
+`limits`, `limit_usage`, `shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call
+this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -7418,6 +7728,13 @@ CREATE TABLE alkstore._activity (
     took bigint[] NOT NULL
 );
 
+CREATE TABLE alkstore._backlog_sample (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    sampled_at timestamp with time zone NOT NULL,
+    ready bigint NOT NULL,
+    capped boolean NOT NULL
+);
+
 CREATE TABLE alkstore._consumer (
     stream text NOT NULL COLLATE pg_catalog."C",
     name text NOT NULL COLLATE pg_catalog."C",
@@ -7643,7 +7960,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_ttl","_check_value","_choose","_claim","_claim","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_rows_read","_runs_until","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_up_activity","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -9223,6 +9540,23 @@ CREATE TABLE alkstore._setting (
     value bigint NOT NULL
 );
 
+CREATE VIEW alkstore.backlog_history AS
+ SELECT queue,
+    sampled_at,
+    ready,
+    capped
+   FROM alkstore._backlog_sample s;
+
+COMMENT ON VIEW alkstore.backlog_history IS 'Shows the backlog of each queue over the last 8 days. `check_in` takes a sample every five minutes, so there are none
+while a queue has no worker.
+
+- `queue`, `sampled_at`: the base queue, and the start of the five minutes in which the sample was taken.
+- `ready`: the number of ready jobs of the queue and all its tenants.
+- `capped`: true if counting stopped at 250,000 jobs, otherwise false.
+
+Example:
+  SELECT sampled_at, ready FROM alkstore.backlog_history WHERE queue = ''emails'' ORDER BY sampled_at DESC LIMIT 12;';
+
 CREATE VIEW alkstore.child_jobs AS
  SELECT parent_id,
     job_id,
@@ -9768,6 +10102,85 @@ COMMENT ON VIEW alkstore.schedules IS 'Lists the schedules.
 Example:
   SELECT name, spec, next_run_at, last_error FROM alkstore.schedules;';
 
+CREATE VIEW alkstore.task_activity AS
+ SELECT queue,
+    task,
+        CASE
+            WHEN (period_s > 0) THEN started_at
+            ELSE NULL::timestamp with time zone
+        END AS started_at,
+    NULLIF(period_s, 0) AS period_s,
+    ((done + retried) + failed) AS runs,
+    done,
+    retried,
+    failed,
+    (LEAST(took_ms, ('9223372036854775807'::bigint)::numeric))::bigint AS took_ms,
+    (LEAST(waited_ms, ('9223372036854775807'::bigint)::numeric))::bigint AS waited_ms,
+    took[1] AS took_p50_ms,
+    took[2] AS took_p95_ms,
+    waited[1] AS waited_p50_ms,
+    waited[2] AS waited_p95_ms,
+    took,
+    waited
+   FROM alkstore._task_activity a,
+    LATERAL ( SELECT alkstore._summarize_durations(ARRAY[took]) AS took,
+            alkstore._summarize_durations(ARRAY[waited]) AS waited
+         OFFSET 0) d;
+
+COMMENT ON VIEW alkstore.task_activity IS 'Counts the attempts of each task and period. Periods of five minutes are merged into hours after an hour, into six
+hours after a day, and into one total after 8 days. Each attempt is in exactly one row.
+
+- `queue`, `task`: the base queue and the task name, which is empty for jobs without one.
+- `started_at`, `period_s`: the start and length of the period. Both are NULL in the total.
+- `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
+- `took_ms`, `waited_ms`: the sums of the run times and wait times.
+- `took_p50_ms`, `took_p95_ms`, `waited_p50_ms`, `waited_p95_ms`: their percentiles, accurate to 12.5%.
+- `took`, `waited`: JSON objects that map rounded milliseconds to counts.
+
+Example:
+  SELECT started_at, runs, took_p95_ms FROM alkstore.task_activity WHERE task = ''send'' ORDER BY started_at;';
+
+CREATE VIEW alkstore.task_stats AS
+ SELECT queue,
+    task,
+    span,
+    ((done + retried) + failed) AS runs,
+    done,
+    retried,
+    failed,
+    (LEAST(round((took_ms / (took[3])::numeric)), (('9223372036854775807'::bigint)::numeric * sign((took[3])::numeric))))::bigint AS took_avg_ms,
+    took[1] AS took_p50_ms,
+    took[2] AS took_p95_ms,
+    (LEAST(round((waited_ms / (waited[3])::numeric)), (('9223372036854775807'::bigint)::numeric * sign((waited[3])::numeric))))::bigint AS waited_avg_ms,
+    waited[1] AS waited_p50_ms,
+    waited[2] AS waited_p95_ms
+   FROM ( SELECT queue,
+            task,
+            span,
+            (sum(done))::bigint AS done,
+            (sum(retried))::bigint AS retried,
+            (sum(failed))::bigint AS failed,
+            sum(took_ms) AS took_ms,
+            sum(waited_ms) AS waited_ms,
+            alkstore._summarize_durations(array_agg(took)) AS took,
+            alkstore._summarize_durations(array_agg(waited)) AS waited
+           FROM (alkstore._task_activity a
+             JOIN ( VALUES ('hour'::text,3600,true), ('day'::text,86400,true), ('week'::text,604800,true), ('baseline'::text,86400,false)) s(span, length_s, is_recent) ON ((((started_at + (((period_s + length_s))::double precision * '00:00:01'::interval)) > ( SELECT alkstore._now() AS _now)) = is_recent)))
+          WHERE (period_s > 0)
+          GROUP BY queue, task, span
+         HAVING (sum(((done + retried) + failed)) > (0)::numeric)) t;
+
+COMMENT ON VIEW alkstore.task_stats IS 'Summarizes `task_activity` for each task and span of time in which the task ran.
+
+- `queue`, `task`: the base queue and the task name.
+- `span`: `hour`, `day` or `week` for the periods that overlap that time, or `baseline` for the periods before `day`.
+- `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
+- `took_avg_ms`, `took_p50_ms`, `took_p95_ms`: the mean and the percentiles of the run time.
+- `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time.
+
+Example:
+  SELECT task, runs, failed, took_p95_ms FROM alkstore.task_stats WHERE span = ''day'' ORDER BY runs DESC;';
+
 CREATE VIEW alkstore.tenant_stats AS
  SELECT split_part(queue, '/tenant='::text, 1) AS queue,
     substr(queue, (strpos(queue, '/tenant='::text) + 8)) AS tenant,
@@ -9798,6 +10211,9 @@ ALTER TABLE ONLY alkstore._activity
 
 ALTER TABLE ONLY alkstore._attempt
     ADD CONSTRAINT _attempt_pkey PRIMARY KEY (job_id, attempt);
+
+ALTER TABLE ONLY alkstore._backlog_sample
+    ADD CONSTRAINT _backlog_sample_pkey PRIMARY KEY (queue, sampled_at);
 
 ALTER TABLE ONLY alkstore._batch
     ADD CONSTRAINT _batch_pkey PRIMARY KEY (job_id);
@@ -9865,9 +10281,14 @@ ALTER TABLE ONLY alkstore._setting
 ALTER TABLE ONLY alkstore._status
     ADD CONSTRAINT _status_pkey PRIMARY KEY (job_id);
 
+ALTER TABLE ONLY alkstore._task_activity
+    ADD CONSTRAINT _task_activity_pkey PRIMARY KEY (queue, task, period_s, started_at);
+
 CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, job_id) WHERE (outcome = 'done'::text);
 
 CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
+
+CREATE INDEX _backlog_sample_age ON alkstore._backlog_sample USING btree (sampled_at) WHERE (ready >= 0);
 
 CREATE INDEX _batch_nested ON alkstore._batch USING btree (parent_id, ((- job_id))) WHERE (parent_id IS NOT NULL);
 
@@ -9905,6 +10326,8 @@ CREATE INDEX _status_parent ON alkstore._status USING btree (parent_id, ((- job_
 
 CREATE INDEX _status_prune ON alkstore._status USING btree (queue, prune_at) WHERE (prune_at IS NOT NULL);
 
+CREATE INDEX _task_activity_age ON alkstore._task_activity USING btree (period_s, started_at) WHERE (length(queue) >= 0);
+
 CREATE CONSTRAINT TRIGGER _place_batch AFTER INSERT ON alkstore._event DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN (((new."position" = 1) AND (current_setting('alkstore._marks'::text, true) <> ''::text))) EXECUTE FUNCTION alkstore._place_batch();
 
 ALTER TABLE alkstore._event ENABLE ALWAYS TRIGGER _place_batch;
@@ -9932,6 +10355,8 @@ REVOKE ALL ON FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigin
 REVOKE ALL ON FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._add_keyed(queue text, payload json, moment timestamp with time zone, run_at timestamp with time zone, due_at timestamp with time zone, expires_at timestamp with time zone, priority bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text, waits boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._add_task_activity(parts alkstore._task_activity[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT moment timestamp with time zone, OUT held bigint[]) FROM PUBLIC;
 
@@ -9973,6 +10398,10 @@ REVOKE ALL ON FUNCTION alkstore._check_batch(payloads anycompatible) FROM PUBLIC
 
 REVOKE ALL ON FUNCTION alkstore._check_calendar(spec text, run_times timestamp with time zone[], payloads anycompatible) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._check_count(name text, value jsonb, maximum bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._check_durations(entry jsonb, name text, OUT histogram jsonb, OUT total_ms numeric) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._check_histogram(name text, histogram bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_limit(concurrency bigint, rate bigint, per_s bigint) FROM PUBLIC;
@@ -9993,6 +10422,8 @@ REVOKE ALL ON FUNCTION alkstore._check_request(instance text, request bigint) FR
 
 REVOKE ALL ON FUNCTION alkstore._check_serial(serial_key text, delay_s bigint, run_at timestamp with time zone, expires_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._check_tasks(tasks text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._check_ttl(ttl_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_value(name text, value anycompatible, max_bytes bigint) FROM PUBLIC;
@@ -10002,6 +10433,8 @@ REVOKE ALL ON FUNCTION alkstore._choose(queue text, moment timestamp with time z
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._count_backlog(base text, moment timestamp with time zone, OUT jobs bigint, OUT capped boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
@@ -10089,6 +10522,8 @@ REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
@@ -10130,6 +10565,8 @@ REVOKE ALL ON FUNCTION alkstore._plan(name text, run_times timestamp with time z
 REVOKE ALL ON FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._prune_backlog_samples(moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._prune_inherited_limits(queue text, moment timestamp with time zone) FROM PUBLIC;
 
@@ -10175,9 +10612,13 @@ REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._round_ms(ms bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._sample_backlog(base text, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
@@ -10197,7 +10638,11 @@ REVOKE ALL ON FUNCTION alkstore._store_limit(queue text, concurrency bigint, rat
 
 REVOKE ALL ON FUNCTION alkstore._successor(queue text, serial_key text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._sum_durations(histograms jsonb[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._sum_up_activity(moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._summarize_durations(histograms jsonb[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) FROM PUBLIC;
 
@@ -10227,6 +10672,8 @@ REVOKE ALL ON FUNCTION alkstore._wake_freed(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake_key(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
@@ -10244,6 +10691,8 @@ REVOKE ALL ON FUNCTION alkstore.cancel(queue text, job_id bigint) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.cancel_batch(queue text, job_id bigint, n bigint, OUT cancelled bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.check_in_tasks(queue text, tasks anycompatible) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.check_out(worker_id text) FROM PUBLIC;
 

@@ -3003,6 +3003,224 @@ CREATE TABLE __alkstore_activity (
   PRIMARY KEY (minute, queue)
 ) WITHOUT ROWID;
 
+CREATE TABLE __alkstore_task_activity (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT NOT NULL,
+  task       TEXT NOT NULL,
+  period_s   INTEGER NOT NULL,
+  started_at INTEGER NOT NULL,
+  done       INTEGER NOT NULL,
+  retried    INTEGER NOT NULL,
+  failed     INTEGER NOT NULL,
+  took_ms    INTEGER NOT NULL,
+  waited_ms  INTEGER NOT NULL,
+  took       TEXT NOT NULL,
+  waited     TEXT NOT NULL
+);
+
+CREATE UNIQUE INDEX __alkstore_task_activity_key ON __alkstore_task_activity (queue, task, period_s, started_at);
+
+CREATE INDEX __alkstore_task_activity_age ON __alkstore_task_activity (period_s, started_at);
+
+CREATE TABLE __alkstore_backlog_sample (
+  queue      TEXT NOT NULL,
+  sampled_at INTEGER NOT NULL,
+  ready      INTEGER NOT NULL,
+  capped     INTEGER NOT NULL,
+  PRIMARY KEY (queue, sampled_at)
+) WITHOUT ROWID;
+
+CREATE INDEX __alkstore_backlog_sample_age ON __alkstore_backlog_sample (sampled_at);
+
+CREATE VIEW alkstore_backlog_history AS
+SELECT queue, sampled_at, ready, capped FROM __alkstore_backlog_sample;
+
+CREATE VIEW __alkstore_sample_backlog(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_sample_backlog_call INSTEAD OF INSERT ON __alkstore_sample_backlog
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.now / 300 * 300)
+BEGIN
+  INSERT INTO __alkstore_backlog_sample(queue, sampled_at, ready, capped)
+  SELECT NEW.queue, NEW.now / 300 * 300,
+    count(id) - (SELECT count(*) FROM (
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
+      UNION ALL
+      SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      LIMIT 2000) head
+      WHERE (SELECT j.claim_expires_at IS NOT NULL OR j.expires_at < NEW.now FROM __alkstore_job_2 j WHERE j.id = head.id)),
+    count(*) = 250000
+  FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
+    UNION ALL
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    UNION ALL
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
+    UNION ALL
+    SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    LIMIT 250000);
+  DELETE FROM __alkstore_backlog_sample
+  WHERE queue = NEW.queue AND sampled_at < NEW.now - 691200
+    AND sampled_at = (SELECT min(sampled_at) FROM __alkstore_backlog_sample WHERE queue = NEW.queue);
+END;
+
+CREATE VIEW __alkstore_delete_sample(queue, sampled_at) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_delete_sample_call INSTEAD OF INSERT ON __alkstore_delete_sample
+BEGIN
+  DELETE FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.sampled_at;
+END;
+
+CREATE VIEW alkstore_check_in_tasks(queue, tasks) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_in_tasks_call INSTEAD OF INSERT ON alkstore_check_in_tasks
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: tasks must be a JSON array of at most 256 objects, without NUL')
+  WHERE CASE
+    WHEN typeof(NEW.tasks) <> 'text' OR NOT json_valid(NEW.tasks) THEN true
+    ELSE json_type(NEW.tasks) <> 'array' OR json_array_length(NEW.tasks) > 256
+      OR instr(NEW.tasks, char(0)) OR instr(replace(NEW.tasks, char(92, 92), ''), char(92) || 'u0000')
+      OR EXISTS (SELECT 1 FROM json_each(NEW.tasks) WHERE type <> 'object') END;
+  INSERT INTO __alkstore_check_task(entry) SELECT value FROM json_each(NEW.tasks);
+  INSERT INTO __alkstore_merge_tasks(now, n) VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
+  INSERT INTO __alkstore_record_tasks(queue, tasks)
+  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), NEW.tasks);
+END;
+
+CREATE VIEW __alkstore_check_task(entry) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_check_task_call INSTEAD OF INSERT ON __alkstore_check_task
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: each entry of tasks needs a task, which is a valid Unicode string or null')
+  WHERE coalesce(json_type(NEW.entry, '$.task'), '') NOT IN ('text', 'null')
+    OR replace(replace(replace(json_extract(NEW.entry, '$.task'), char(65533), ''), char(65534), ''), char(65535), '')
+      GLOB '*' || char(65533) || '*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the keys of an entry of tasks are task, done, retried, failed, took, waited, took_ms and waited_ms')
+  FROM json_each(NEW.entry) WHERE key NOT IN ('task', 'done', 'retried', 'failed', 'took', 'waited', 'took_ms', 'waited_ms');
+  SELECT RAISE(ABORT, 'AK003 invalid_option: done, retried and failed must be whole numbers from 0 to 2147483647, and took_ms and waited_ms from 0 to 2^53 - 1')
+  FROM json_each(NEW.entry)
+  WHERE key NOT IN ('task', 'took', 'waited') AND type <> 'null' AND (
+    type NOT IN ('integer', 'real') OR value <> CAST(value AS INTEGER)
+    OR value NOT BETWEEN 0 AND iif(key GLOB '*_ms', 9007199254740991, 2147483647));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: took and waited must be objects that map at most 256 whole numbers of milliseconds to counts from 0 to 2147483647')
+  FROM json_each(NEW.entry) h
+  WHERE CASE WHEN h.key NOT IN ('took', 'waited') OR h.type = 'null' THEN false WHEN h.type <> 'object' THEN true ELSE (
+    SELECT count(*) > 256 OR max(
+      e.key <> printf('%d', max(CAST(e.key AS INTEGER), 0)) OR length(e.key) > 15
+      OR e.type NOT IN ('integer', 'real') OR e.value <> CAST(e.value AS INTEGER) OR e.value NOT BETWEEN 0 AND 2147483647)
+    FROM json_each(h.value) e) END;
+END;
+
+CREATE VIEW __alkstore_record_tasks(queue, tasks) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_record_tasks_call INSTEAD OF INSERT ON __alkstore_record_tasks
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT NEW.queue,
+    CASE
+      WHEN is_known THEN name
+      WHEN dense_rank() OVER (PARTITION BY is_known ORDER BY name) <= (
+        SELECT 200 - count(DISTINCT task) FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
+        WHERE queue = NEW.queue AND task <> '(other)') THEN name
+      ELSE '(other)' END,
+    300, (SELECT now / 300 * 300 FROM __alkstore_clock),
+    coalesce(json_extract(entry, '$.done'), 0), coalesce(json_extract(entry, '$.retried'), 0), coalesce(json_extract(entry, '$.failed'), 0),
+    coalesce(json_extract(entry, '$.took_ms'), (SELECT total(key * value) FROM json_each(entry, '$.took'))),
+    coalesce(json_extract(entry, '$.waited_ms'), (SELECT total(key * value) FROM json_each(entry, '$.waited'))),
+    json_extract(entry, '$.took'), json_extract(entry, '$.waited')
+  FROM (
+    SELECT entry, name, name = '(other)' OR EXISTS (
+      SELECT 1 FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = name) AS is_known
+    FROM (SELECT value AS entry, substr(coalesce(json_extract(value, '$.task'), ''), 1, 200) AS name FROM json_each(NEW.tasks)));
+END;
+
+CREATE VIEW __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_add_task_period_call INSTEAD OF INSERT ON __alkstore_add_task_period
+BEGIN
+  INSERT INTO __alkstore_task_activity(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  VALUES (NEW.queue, NEW.task, NEW.period_s, NEW.started_at, 0, 0, 0, 0, 0, json_object(), json_object())
+  ON CONFLICT DO NOTHING;
+  UPDATE __alkstore_task_activity SET
+    done = done + NEW.done,
+    retried = retried + NEW.retried,
+    failed = failed + NEW.failed,
+    took_ms = CAST(took_ms + NEW.took_ms AS INTEGER),
+    waited_ms = CAST(waited_ms + NEW.waited_ms AS INTEGER),
+    took = (
+      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
+        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
+          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(took)
+          UNION ALL
+          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
+          FROM json_each(NEW.took) WHERE value > 0)
+        GROUP BY rounded)),
+    waited = (
+      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
+        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
+          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(waited)
+          UNION ALL
+          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
+          FROM json_each(NEW.waited) WHERE value > 0)
+        GROUP BY rounded))
+  WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
+    WHERE queue = NEW.queue AND task = NEW.task AND period_s = NEW.period_s AND started_at = NEW.started_at);
+END;
+
+CREATE VIEW __alkstore_merge_tasks(now, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_merge_tasks_call INSTEAD OF INSERT ON __alkstore_merge_tasks
+BEGIN
+  INSERT INTO __alkstore_merge_task_period(id, queue, task, period_s)
+  SELECT a.id, a.queue, a.task, CASE
+    WHEN a.started_at < NEW.now / 21600 * 21600 - 691200 THEN 0
+    WHEN a.started_at < NEW.now / 21600 * 21600 - 86400 THEN 21600
+    ELSE 3600 END
+  FROM json_each('[21600, 3600, 300]') p CROSS JOIN __alkstore_task_activity a INDEXED BY __alkstore_task_activity_age
+  WHERE a.period_s = p.value AND a.started_at < CASE p.value
+    WHEN 21600 THEN NEW.now / 21600 * 21600 - 691200
+    WHEN 3600 THEN NEW.now / 21600 * 21600 - 86400
+    ELSE NEW.now / 3600 * 3600 - 3600 END
+  LIMIT NEW.n;
+END;
+
+CREATE VIEW __alkstore_merge_task_period(id, queue, task, period_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_merge_task_period_call INSTEAD OF INSERT ON __alkstore_merge_task_period
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT queue, task, NEW.period_s, iif(NEW.period_s, started_at / NEW.period_s * NEW.period_s, 0),
+    done, retried, failed, took_ms, waited_ms, took, waited
+  FROM __alkstore_task_activity WHERE id = NEW.id;
+  DELETE FROM __alkstore_task_activity WHERE id = NEW.id;
+  INSERT INTO __alkstore_free_task_name(queue, task) VALUES (NEW.queue, NEW.task);
+END;
+
+CREATE VIEW __alkstore_free_task_name(queue, task) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_free_task_name_call INSTEAD OF INSERT ON __alkstore_free_task_name
+WHEN NEW.task <> '(other)' AND NOT EXISTS (
+  SELECT 1 FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task AND period_s > 0)
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT queue, '(other)', 0, 0, done, retried, failed, took_ms, waited_ms, took, waited
+  FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task;
+  DELETE FROM __alkstore_task_activity WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task);
+END;
+
 CREATE VIEW alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
@@ -3021,6 +3239,8 @@ BEGIN
   INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
 
   INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog(queue, now)
+  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
 
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   VALUES (
@@ -3046,6 +3266,12 @@ BEGIN
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
   DELETE FROM __alkstore_worker
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
+  INSERT INTO __alkstore_merge_tasks(now, n)
+  SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
+  INSERT INTO __alkstore_delete_sample(queue, sampled_at)
+  SELECT queue, sampled_at FROM __alkstore_backlog_sample INDEXED BY __alkstore_backlog_sample_age
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND sampled_at < NEW.now - 691200
+  LIMIT 1000;
 END;
 
 CREATE VIEW __alkstore_check_count(count) AS SELECT NULL WHERE 0;
@@ -3783,11 +4009,68 @@ WHERE w.seen_at BETWEEN c.now - 30 AND c.now AND w.handlers IS NOT NULL;
 CREATE VIEW alkstore_activity AS
 SELECT minute, queue, workers, done, retried, failed, waited, took FROM __alkstore_activity;
 
+CREATE VIEW alkstore_task_activity AS
+SELECT
+  queue, task, CAST(iif(period_s, started_at, NULL) AS INTEGER) AS started_at, CAST(nullif(period_s, 0) AS INTEGER) AS period_s,
+  done + retried + failed AS runs, done, retried, failed, took_ms, waited_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
+    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.took))) AS took_p50_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
+    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.took))) AS took_p95_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
+    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p50_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
+    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p95_ms,
+  took, waited
+FROM __alkstore_task_activity a;
+
+CREATE VIEW alkstore_task_stats AS
+SELECT
+  queue, task, span, done + retried + failed AS runs, done, retried, failed,
+  CAST(round(took_ms / json_extract(took, '$[2]')) AS INTEGER) AS took_avg_ms,
+  json_extract(took, '$[0]') AS took_p50_ms, json_extract(took, '$[1]') AS took_p95_ms,
+  CAST(round(waited_ms / json_extract(waited, '$[2]')) AS INTEGER) AS waited_avg_ms,
+  json_extract(waited, '$[0]') AS waited_p50_ms, json_extract(waited, '$[1]') AS waited_p95_ms
+FROM (
+  SELECT
+    a.queue, a.task, s.key AS span, sum(a.done) AS done, sum(a.retried) AS retried, sum(a.failed) AS failed,
+    total(a.took_ms) AS took_ms, total(a.waited_ms) AS waited_ms,
+    (
+      SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
+        SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
+        FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.took) e
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0
+          AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
+        GROUP BY e.key + 0)) AS took,
+    (
+      SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
+        SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
+        FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.waited) e
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0
+          AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
+        GROUP BY e.key + 0)) AS waited
+  FROM __alkstore_clock c
+  CROSS JOIN json_each(json_object('hour', 3600, 'day', 86400, 'week', 604800, 'baseline', 86400)) s
+  CROSS JOIN __alkstore_task_activity a INDEXED BY __alkstore_task_activity_key
+  WHERE a.period_s > 0 AND (a.started_at + a.period_s + s.value > c.now) = (s.key <> 'baseline')
+  GROUP BY a.queue, a.task, s.key HAVING sum(a.done + a.retried + a.failed) > 0);
+
 CREATE VIEW __alkstore_held_queues AS
 WITH staff AS (
   SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
   FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
-  GROUP BY queue)
+  GROUP BY queue),
+running AS (
+  SELECT j.queue FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
+  WHERE j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now)
 SELECT u.queue, l.concurrency, l.rate, l.per_s, 0 AS shared
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
 CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
@@ -3798,120 +4081,127 @@ WHERE u.has_backlog AND (
   OR u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
     OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
-    OR u.queue IN (SELECT queue FROM alkstore_queue_stats WHERE processing > 0)))
+    OR u.queue IN (SELECT queue FROM running)))
 UNION ALL
 SELECT l.queue, l.concurrency, l.rate, l.per_s, 1
 FROM alkstore_shared_limits l LEFT JOIN staff w ON w.queue = l.queue
 WHERE l.held_by = 'concurrency'
   OR l.held_by = 'rate' AND (
     w.queue IS NOT NULL OR l.queue NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
-    OR l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.processing > 0))
+    OR l.queue IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM running))
   OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused);
 
 CREATE VIEW __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each('{
   "table": [
-    "__alkstore_activity", "__alkstore_attempt", "__alkstore_batch", "__alkstore_cancelled", "__alkstore_child",
-    "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job", "__alkstore_deleted",
-    "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event", "__alkstore_fired", "__alkstore_inherited_limit",
-    "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue",
-    "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
-    "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
-    "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
+    "__alkstore_activity", "__alkstore_attempt", "__alkstore_backlog_sample", "__alkstore_batch", "__alkstore_cancelled",
+    "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer", "__alkstore_dead_job",
+    "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event", "__alkstore_fired",
+    "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock", "__alkstore_message",
+    "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run", "__alkstore_queue_limit",
+    "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2", "__alkstore_schedule_detail",
+    "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status", "__alkstore_sweep_mark", "__alkstore_swept",
+    "__alkstore_task_activity", "__alkstore_trimmed", "__alkstore_worker", "alkstore_enqueue"],
   "index": [
-    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_batch_nested",
-    "__alkstore_batch_queue", "__alkstore_child_parent", "__alkstore_dead_job_died", "__alkstore_dead_job_prune",
-    "__alkstore_dead_job_queue_died", "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_job_2_alone",
-    "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
-    "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due",
-    "__alkstore_status_parent", "__alkstore_status_prune"],
+    "__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune", "__alkstore_backlog_sample_age",
+    "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent", "__alkstore_dead_job_died",
+    "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died", "__alkstore_ended_batch_prune", "__alkstore_event_stream",
+    "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
+    "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request",
+    "__alkstore_schedule_2_due", "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age",
+    "__alkstore_task_activity_key"],
   "view": [
     "__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys", "__alkstore_add_receipt",
-    "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts",
-    "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel", "__alkstore_bury",
-    "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable", "__alkstore_charge_limit",
-    "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram",
-    "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name",
-    "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload",
-    "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target",
-    "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
-    "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record",
-    "__alkstore_discard", "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
+    "__alkstore_add_task_period", "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_backlog_of",
+    "__alkstore_batch_counts", "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack",
+    "__alkstore_before_cancel", "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable",
+    "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+    "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit",
+    "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
+    "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request", "__alkstore_check_stream_name",
+    "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable",
+    "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch",
+    "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
+    "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
     "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
     "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
     "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
-    "__alkstore_forget_status", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
-    "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
-    "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch",
+    "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues",
+    "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+    "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+    "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
     "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
     "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone",
     "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks",
     "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
-    "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_refuse_payload",
-    "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_save_scan",
-    "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks", "__alkstore_schedule_failed",
-    "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-    "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take",
-    "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
-    "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_batches",
-    "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_out",
-    "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-    "alkstore_dead_jobs", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events",
-    "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules",
-    "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
-    "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
-    "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-    "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-    "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-    "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule",
-    "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
-    "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-    "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
-    "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
-    "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_tenant_stats", "alkstore_trigger_run",
-    "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
-    "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+    "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+    "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind",
+    "__alkstore_sample_backlog", "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status",
+    "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+    "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
+    "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+    "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",
+    "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches",
+    "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks",
+    "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_stop",
+    "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
+    "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_deleted", "alkstore_discard", "alkstore_doctor",
+    "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+    "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
+    "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details",
+    "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents",
+    "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+    "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
+    "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules",
+    "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
+    "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
+    "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result",
+    "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status",
+    "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity",
+    "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
+    "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
   "trigger": [
     "__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check",
     "__alkstore_add_activity_call", "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
-    "__alkstore_add_receipt_call", "__alkstore_admit_call", "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel",
-    "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
-    "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check",
-    "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call", "__alkstore_check_calendar_call",
-    "__alkstore_check_consumer_call", "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
+    "__alkstore_add_receipt_call", "__alkstore_add_task_period_call", "__alkstore_admit_call", "__alkstore_admit_shared_call",
+    "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim",
+    "__alkstore_before_ack_call", "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call",
+    "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call",
+    "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
+    "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_in_tasks_call",
     "__alkstore_check_interval_call", "__alkstore_check_keys_call", "__alkstore_check_limit_call", "__alkstore_check_name_call",
     "__alkstore_check_option_call", "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
     "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
-    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_claim_call", "__alkstore_claim_check",
-    "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+    "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_claim_call",
+    "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
     "__alkstore_count_deleted_call", "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call",
-    "__alkstore_delete_record_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
-    "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
-    "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call", "__alkstore_erase_setting_call",
-    "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call", "__alkstore_erase_window_call",
-    "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call", "__alkstore_fire_call",
-    "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+    "__alkstore_delete_record_call", "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check",
+    "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
+    "__alkstore_enqueue_check", "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+    "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
+    "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call",
+    "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
     "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
-    "__alkstore_forget_event_call", "__alkstore_forget_status_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
-    "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice",
-    "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call", "__alkstore_move_call",
+    "__alkstore_forget_event_call", "__alkstore_forget_status_call", "__alkstore_free_task_name_call", "__alkstore_heartbeat_call",
+    "__alkstore_inherit_limit_call", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
+    "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
+    "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call",
     "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call",
     "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
     "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
     "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call",
     "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
     "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
-    "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
-    "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
-    "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
-    "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_save_offset_call",
-    "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_schedule_check",
-    "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
-    "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
-    "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call", "__alkstore_set_result_call",
-    "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack",
+    "__alkstore_record_tasks_call", "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call",
+    "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
+    "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
+    "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
+    "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call", "__alkstore_save_schedule_call",
+    "__alkstore_save_status_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+    "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
+    "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
+    "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack",
     "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
     "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call", "__alkstore_store_limit_call",
     "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
@@ -3983,8 +4273,7 @@ WITH
 work AS MATERIALIZED (
   SELECT
     queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
-    min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at WHEN 'expired' THEN expires_at ELSE due_at END)
-      AS since,
+    min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
     CASE
       WHEN claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END AND retry_error IS NULL
         AND (SELECT j.lapsed FROM __alkstore_job_2 j WHERE j.id = job_id)
@@ -3992,15 +4281,32 @@ work AS MATERIALIZED (
     END AS silent
   FROM (
     SELECT
-      queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims,
-      max(run_at, created_at) AS due_at  -- a job can be enqueued with a run_at in the past
-    FROM alkstore_jobs WHERE state <> 'dead'
+      queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims
+    FROM alkstore_jobs WHERE worker_id IS NOT NULL AND state <> 'dead'
     LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
   GROUP BY queue, condition, worker_id, silent
+  UNION ALL
+  SELECT
+    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+  FROM (
+    SELECT
+      j.queue, j.id, iif(j.expires_at < c.now, j.expires_at, max(j.run_at, j.created_at)) AS since,  -- run_at can be in the past
+      CASE  -- as in alkstore_jobs
+        WHEN j.expires_at < c.now THEN 'expired'
+        WHEN j.ready = 2 THEN 'waiting'
+        WHEN j.run_at <= c.now OR j.due_at <= c.now THEN 'ready'
+        ELSE 'delayed'
+      END AS condition
+    FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j WHERE j.worker_id IS NULL
+    LIMIT -1)
+  GROUP BY queue, condition
 ),
 held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
-sharing AS (
-  SELECT queue FROM work WHERE base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices'
+marked_work AS (
+  SELECT
+    *, queue IN (SELECT queue FROM held) AS is_held,
+    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
+  FROM work
 ),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
@@ -4015,30 +4321,33 @@ backlog AS (
     CASE
       WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
-      WHEN queue IN (SELECT queue FROM sharing) THEN 'held by limit shared'
-      WHEN queue IN (SELECT queue FROM held) THEN 'held by limit'
+      WHEN is_sharing THEN 'held by limit shared'
+      WHEN is_held THEN 'held by limit'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS state
-  FROM work WHERE condition IN ('ready', 'lapsed')
+  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+),
+flood AS (
+  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
+  FROM (
+    SELECT *,
+      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
+    FROM (
+      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      FROM backlog GROUP BY queue))
 ),
 behind AS MATERIALIZED (
-  SELECT subject AS queue, min(since) AS since, jobs, has_tenants, state = 'held by limit shared' AS shared,
-    replace(replace(state, ' tenant', ''), ' shared', '') AS finding
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
   FROM (
     SELECT
-      base, state, iif(state IN ('paused tenant', 'held by limit'), queue, base) AS subject, min(since) AS since, sum(jobs) AS jobs,
-      max(queue <> base) AS has_tenants
-    FROM backlog GROUP BY 1, 2, 3)
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
+    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
   GROUP BY base, state
-),
-flood AS MATERIALIZED (
-  SELECT * FROM (
-    SELECT queue, base, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base) AS total
-    FROM backlog WHERE state = 'falls behind' GROUP BY queue)
-  WHERE queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
-    AND since < (SELECT now FROM __alkstore_clock) - 300
 ),
 errors AS (
   SELECT
@@ -4078,44 +4387,46 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
   UNION ALL
-  -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
   SELECT
-    iif(queue IN (SELECT queue FROM alkstore_activity), 'critical', 'warning'), finding, queue, since,
-    'without a worker: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
-  FROM behind, __alkstore_clock WHERE finding = 'no worker' AND since < now - 60
-  UNION ALL
-  SELECT
-    'warning', finding, queue, since, 'behind: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
-      || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
-  FROM behind, __alkstore_clock WHERE finding = 'falls behind' AND since < now - 300 AND queue NOT IN (SELECT base FROM flood)
-  UNION ALL
-  SELECT
-    'warning', 'flooding tenant', queue, since, 'behind: one tenant has ' || jobs || ' of the ' || total || ' jobs that are ready to run',
-    'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
-      || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
-        'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
-      || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
-  FROM flood
-  UNION ALL
-  SELECT
-    'notice', finding, queue, since,
-    iif(shared, 'held by its shared limit of ', 'held by its limit of ')
-      || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
-      || coalesce(rate || ' per ' || CASE per_s
-        WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
-      || ': ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
-      || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
-      || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
-      || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-  FROM behind JOIN held USING (queue, shared), __alkstore_clock WHERE finding = 'held by limit' AND since < now - 300
-  UNION ALL
-  SELECT
-    'notice', finding, queue, since, 'waiting in a paused queue: ' || jobs || iif(jobs = 1, ' job is', ' jobs are') || ' ready to run',
-    'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
-  FROM behind, __alkstore_clock WHERE finding = 'paused' AND since < now - 3600
+    CASE
+      WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+      -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
+      WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
+      ELSE 'warning'
+    END,
+    finding, queue, since,
+    CASE finding
+      WHEN 'no worker' THEN 'without a worker'
+      WHEN 'paused' THEN 'waiting in a paused queue'
+      WHEN 'held by limit' THEN
+        iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+          || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+          || coalesce(rate || ' per ' || CASE per_s
+            WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+      ELSE 'behind'
+    END || ': '
+      || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
+        jobs || iif(jobs = 1, ' job is', ' jobs are'))
+      || ' ready to run',
+    CASE finding
+      WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+      WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+      WHEN 'falls behind' THEN
+        'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+          || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
+      WHEN 'flooding tenant' THEN
+        'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+          || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
+            'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
+          || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+      WHEN 'held by limit' THEN
+        'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+          || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+          || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
+          || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+    END
+  FROM behind LEFT JOIN held USING (queue, shared), __alkstore_clock
+  WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
   UNION ALL
   SELECT
     severity, finding, queue, NULL, detail,
@@ -4188,9 +4499,9 @@ found(severity, finding, subject, since, detail, remedy) AS (
       '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
   FROM (
     SELECT
-      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(work.queue NOT IN (SELECT queue FROM held)) AS unheld,
-      sum(work.queue NOT IN (SELECT queue FROM sharing)) AS unshared, sum(work.queue <> base) AS of_tenants
-    FROM work WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
+      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
+      sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+    FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
   GROUP BY queue
   UNION ALL
   -- These two checks report only the worst job of each queue.
@@ -4235,9 +4546,9 @@ marked AS MATERIALIZED (
 ),
 -- This is a union, because an expression would lose the column's declared type, which comes from the last part.
 shown AS (
-  SELECT *, CAST(substr(subject, 1, tenant_at - 1) AS TEXT) AS shown_subject FROM marked WHERE tenant_at
+  SELECT *, CAST(iif(tenant_at, substr(subject, 1, tenant_at - 1), subject) AS TEXT) AS shown_subject FROM marked
   UNION ALL
-  SELECT *, subject FROM marked WHERE NOT tenant_at
+  SELECT NULL, NULL, stream, NULL, NULL, NULL, NULL, stream FROM alkstore_consumers WHERE false
 )
 SELECT
   severity, finding, shown_subject,
