@@ -16,8 +16,6 @@ except ImportError as error:
         f"tracing requires OpenTelemetry: run pip install opentelemetry-sdk ({error})"
     ) from error
 
-__all__ = ["OpenTelemetry"]
-
 
 class OpenTelemetry:
     """Middleware that traces tasks: `app.use(OpenTelemetry())`.
