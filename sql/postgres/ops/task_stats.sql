@@ -30,6 +30,7 @@ hours after a day, and into one total after 8 days. Each attempt is in exactly o
 - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
 - `took_ms`, `waited_ms`: the sums of the run times and wait times.
 - `took_p50_ms`, `took_p95_ms`, `waited_p50_ms`, `waited_p95_ms`: their percentiles, accurate to 12.5%.
+  Wait times can also be off by up to a second.
 - `took`, `waited`: JSON objects that map rounded milliseconds to counts.
 
 Example:
@@ -50,7 +51,7 @@ FROM (
   FROM alkstore._task_activity a
   JOIN (VALUES ('hour', 3600, true), ('day', 86400, true), ('week', 604800, true), ('baseline', 86400, false)) s (span, length_s, is_recent)
     ON (a.started_at + (a.period_s + s.length_s) * interval '1 second' > (SELECT alkstore._now())) = s.is_recent
-  WHERE a.period_s > 0
+  WHERE a.period_s > 0 AND a.started_at <= (SELECT alkstore._now())
   GROUP BY a.queue, a.task, s.span HAVING sum(a.done + a.retried + a.failed) > 0) t;
 COMMENT ON VIEW alkstore.task_stats IS
 'Summarizes `task_activity` for each task and span of time in which the task ran.
@@ -59,7 +60,7 @@ COMMENT ON VIEW alkstore.task_stats IS
 - `span`: `hour`, `day` or `week` for the periods that overlap that time, or `baseline` for the periods before `day`.
 - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
 - `took_avg_ms`, `took_p50_ms`, `took_p95_ms`: the mean and the percentiles of the run time.
-- `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time.
+- `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time, which can be off by up to a second.
 
 Example:
   SELECT task, runs, failed, took_p95_ms FROM alkstore.task_stats WHERE span = ''day'' ORDER BY runs DESC;';

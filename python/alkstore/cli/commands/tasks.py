@@ -53,7 +53,8 @@ def register(commands: Subparsers) -> None:
         grant="viewer",
         details="Tasks that have become slower come first: their run time in the last hour or day "
         "is at least twice that of the week before. Every attempt is a run, and FAILED includes "
-        "those that were retried. P50 and P95 are run times. A queue includes its tenants.",
+        "those that were retried. P50 and P95 are run times. WAIT P95 can be off by up to a "
+        "second. A queue includes its tenants.",
     )
     add_positional(
         command, "queue", False, type=_base_queue, metavar="QUEUE", help="show only this queue"
