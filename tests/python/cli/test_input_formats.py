@@ -112,7 +112,10 @@ def test_every_option_for_seconds_or_a_time_uses_the_parsers():
     durations = [a for a in actions if a.dest.endswith("_s") or a.dest == "watch"]
     assert {(a.metavar, a.type("1h30m")) for a in durations} == {("DURATION", 5400)}
     times = [a for a in actions if a.dest.endswith("_at") or a.dest == "before"]
-    assert {(a.metavar, a.type.__name__) for a in times} == {("TIME", "timestamp")}
+    assert {(a.metavar, a.type.__name__) for a in times} == {
+        ("TIME", "timestamp"),
+        ("TIME", "past_time"),
+    }
     assert "1h30m" in commands["work"].format_help()
     assert "UTC" in commands["discard"].format_help()
 
