@@ -3827,6 +3827,7 @@ CREATE FUNCTION alkstore._summarize_durations(histograms jsonb[]) RETURNS bigint
     LANGUAGE plpgsql IMMUTABLE COST 10
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET plan_cache_mode TO 'force_generic_plan'
+    SET jit TO 'off'
     AS $$
 BEGIN
   RETURN (
@@ -10135,6 +10136,7 @@ hours after a day, and into one total after 8 days. Each attempt is in exactly o
 - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
 - `took_ms`, `waited_ms`: the sums of the run times and wait times.
 - `took_p50_ms`, `took_p95_ms`, `waited_p50_ms`, `waited_p95_ms`: their percentiles, accurate to 12.5%.
+  Wait times can also be off by up to a second.
 - `took`, `waited`: JSON objects that map rounded milliseconds to counts.
 
 Example:
@@ -10166,7 +10168,7 @@ CREATE VIEW alkstore.task_stats AS
             alkstore._summarize_durations(array_agg(waited)) AS waited
            FROM (alkstore._task_activity a
              JOIN ( VALUES ('hour'::text,3600,true), ('day'::text,86400,true), ('week'::text,604800,true), ('baseline'::text,86400,false)) s(span, length_s, is_recent) ON ((((started_at + (((period_s + length_s))::double precision * '00:00:01'::interval)) > ( SELECT alkstore._now() AS _now)) = is_recent)))
-          WHERE (period_s > 0)
+          WHERE ((period_s > 0) AND (started_at <= ( SELECT alkstore._now() AS _now)))
           GROUP BY queue, task, span
          HAVING (sum(((done + retried) + failed)) > (0)::numeric)) t;
 
@@ -10176,7 +10178,7 @@ COMMENT ON VIEW alkstore.task_stats IS 'Summarizes `task_activity` for each task
 - `span`: `hour`, `day` or `week` for the periods that overlap that time, or `baseline` for the periods before `day`.
 - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
 - `took_avg_ms`, `took_p50_ms`, `took_p95_ms`: the mean and the percentiles of the run time.
-- `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time.
+- `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time, which can be off by up to a second.
 
 Example:
   SELECT task, runs, failed, took_p95_ms FROM alkstore.task_stats WHERE span = ''day'' ORDER BY runs DESC;';

@@ -4047,20 +4047,20 @@ FROM (
       SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
         SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
         FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.took) e
-        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0 AND p.started_at <= c.now
           AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
         GROUP BY e.key + 0)) AS took,
     (
       SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
         SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
         FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.waited) e
-        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0 AND p.started_at <= c.now
           AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
         GROUP BY e.key + 0)) AS waited
   FROM __alkstore_clock c
   CROSS JOIN json_each(json_object('hour', 3600, 'day', 86400, 'week', 604800, 'baseline', 86400)) s
   CROSS JOIN __alkstore_task_activity a INDEXED BY __alkstore_task_activity_key
-  WHERE a.period_s > 0 AND (a.started_at + a.period_s + s.value > c.now) = (s.key <> 'baseline')
+  WHERE a.period_s > 0 AND a.started_at <= c.now AND (a.started_at + a.period_s + s.value > c.now) = (s.key <> 'baseline')
   GROUP BY a.queue, a.task, s.key HAVING sum(a.done + a.retried + a.failed) > 0);
 
 CREATE VIEW __alkstore_held_queues AS

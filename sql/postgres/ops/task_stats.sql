@@ -3,7 +3,7 @@
 
 -- Returns the nearest-rank p50 and p95 of some histograms together, and their number of durations.
 CREATE OR REPLACE FUNCTION alkstore._summarize_durations(histograms jsonb[]) RETURNS bigint[]
-LANGUAGE plpgsql IMMUTABLE COST 10 SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan
+LANGUAGE plpgsql IMMUTABLE COST 10 SET search_path = pg_catalog, pg_temp SET plan_cache_mode = force_generic_plan SET jit = off
 AS $$
 BEGIN
   RETURN (
