@@ -111,7 +111,7 @@ def test_every_option_for_seconds_or_a_time_uses_the_parsers():
     actions = [action for action in actions if action.nargs != 0]  # such as --now
     durations = [a for a in actions if a.dest.endswith("_s") or a.dest == "watch"]
     assert {(a.metavar, a.type("1h30m")) for a in durations} == {("DURATION", 5400)}
-    times = [a for a in actions if a.dest.endswith("_at")]
+    times = [a for a in actions if a.dest.endswith("_at") or a.dest == "before"]
     assert {(a.metavar, a.type.__name__) for a in times} == {
         ("TIME", "timestamp"),
         ("TIME", "past_time"),
