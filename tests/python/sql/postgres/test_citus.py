@@ -45,7 +45,12 @@ def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> No
             return {name for (name,) in connection.execute(query, [setting])}
 
         assert functions_with("plan_cache_mode") == set()
-        assert functions_with("propagate_set_commands") == {"_begin", "_fire_keyed", "_make_way"}
+        assert functions_with("propagate_set_commands") == {
+            "_begin",
+            "_count_backlog",
+            "_fire_keyed",
+            "_make_way",
+        }
         assert functions_with("DateStyle") >= {"enqueue", "claim", "_doctor_jobs"}
         make_every_call(connection, "mail")
 
