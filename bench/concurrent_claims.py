@@ -2,6 +2,7 @@
 
     python -m bench concurrent-claims    # 2, 8 and 32 clients; PG=18 selects a version
     python -m bench concurrent-claims --clients 8 --release 0.4.1
+    python -m bench concurrent-claims --clients 32 --claim 1 --rounds 5
 
 Each round drains most of a new backlog with pgbench, and the contestants take turns. Commits do
 not wait for the disk. With `--held`, an open transaction keeps all dead rows from being removed.
@@ -79,6 +80,9 @@ def jobs_per_s(server: Server, database: str, n: int, clients: int, held: bool) 
 def main() -> None:
     parser = options.parser(__doc__, rounds=9)
     parser.add_argument("--clients", type=options.positive(int), nargs="+", default=[2, 8, 32])
+    parser.add_argument(
+        "--claim", type=int, choices=CLAIMS, nargs="+", default=list(CLAIMS), help="jobs per claim"
+    )
     parser.add_argument("--held", action="store_true", help="under a held snapshot")
     parser.add_argument("--release", choices=releases.releases(), help="also measure this release")
     args = parser.parse_args()
@@ -91,7 +95,7 @@ def main() -> None:
             server.psql("CREATE DATABASE release")
             server.psql(releases.installer(args.release, "postgres"), database="release")
         rows = []
-        for clients, n in product(args.clients, CLAIMS):
+        for clients, n in product(args.clients, args.claim):
             measure = partial(jobs_per_s, server, n=n, clients=clients, held=args.held)
             pgmq, *others = interleave(databases, measure, args.rounds).values()
             case = f"{clients} clients, claim {n}"
