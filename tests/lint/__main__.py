@@ -14,6 +14,7 @@ from alkstore.engines.installers import compose
 from tests.harness.releases import MissingHistory, installer, releases
 from tests.lint import (
     citus,
+    claim_conditions,
     contract_coverage,
     engine_parity,
     expected_objects,
@@ -35,7 +36,7 @@ def main() -> int:
         if file.name != "per_node.sql"
     }
     problems = [
-        *(postgres.check(files) or citus.check(files)),
+        *(postgres.check(files) or citus.check(files) + claim_conditions.check(files)),
         *pgspot.check(SQL),
         *(f"sql/sqlite: {text}" for text in sqlite.check(compose("sqlite", SQL))),
         *(f"sql/{text}" for text in engine_parity.check(SQL)),

@@ -1,0 +1,59 @@
+"""Tests that tests/lint/claim_conditions.py reports a copy that differs from the others."""
+
+from __future__ import annotations
+
+import re
+from pathlib import Path
+
+import pytest
+
+from tests.lint.claim_conditions import ALONE, CLAIMED_ALONE, HAS_KEY, NEGATED, check
+
+QUEUE = Path(__file__).resolve().parents[3] / "sql/postgres/queue"
+FILES = {file.name: file.read_text(encoding="utf-8") for file in sorted(QUEUE.glob("*.sql"))}
+
+
+def test_the_copies_agree() -> None:
+    assert check(FILES) == []
+
+
+@pytest.mark.parametrize(
+    ("purpose", "pattern", "replacement", "copies"),
+    [
+        (NEGATED, r" OR j\.gated OR", " OR", 3),
+        (ALONE, r"\+ j\.released = 1(?! \$\$)", "= 1", 6),  # all but the body of _alone
+        (CLAIMED_ALONE, r"j\.lapsed AND j\.attempts -", "j.lapsed AND j.attempts +", 2),
+        (HAS_KEY, r" OR j\.serial_key IS NOT NULL AS has_key", " AS has_key", 2),
+    ],
+)
+def test_a_change_to_any_copy_is_reported(
+    purpose: str, pattern: str, replacement: str, copies: int
+) -> None:
+    changes = [
+        {name: text[: found.start()] + replacement + text[found.end() :]}
+        for name, text in FILES.items()
+        for found in re.finditer(pattern, text)
+    ]
+    reported = [sum(purpose in problem for problem in check(FILES | change)) for change in changes]
+    assert reported == [1] * copies
+
+
+def test_the_report_names_the_copy_that_differs_from_most() -> None:
+    [problem] = check(FILES | {"claim.sql": FILES["claim.sql"].replace("j.gated", "j.tracked")})
+    assert re.fullmatch(r"claim\.sql:\d+: .* tracked .*, but _pick_merged has .* gated .*", problem)
+
+
+def test_a_change_to_all_copies_is_accepted() -> None:
+    assert check({name: text.replace("j.gated", "j.tracked") for name, text in FILES.items()}) == []
+
+
+def test_layout_comments_and_aliases_are_ignored() -> None:
+    text = FILES["pick.sql"].replace(" OR j.gated", " -- a parent\n or (j.gated)")
+    assert check(FILES | {"pick.sql": re.sub(r"\bj\b", "job", text)}) == []
+
+
+def test_a_condition_that_is_no_longer_found_is_reported() -> None:
+    assert check(FILES | {"choose.sql": FILES["choose.sql"].replace("has_key", "is_keyed")}) == [
+        "sql/postgres: found no second copy of the condition that detects a key; "
+        "update tests.lint.claim_conditions"
+    ]
