@@ -14,7 +14,8 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Claim, Round, Rows, Settlements, run_script
-from ..calls.arguments import may_have_tenants, split_tenant
+from ..calls.arguments import NOTICE_TENANT, may_have_tenants, split_tenant
+from ..calls.postgres import has_work
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.interface import BaseStore, Session
 from ..engines.notifier import Subscription
@@ -33,6 +34,9 @@ _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get hear
 # Tenants' queues send no wake-up notifications, so they are listed at this interval. A slow
 # listing is repeated less often.
 _FIND_TENANTS_S = 1.0
+# Until it has seen a tenant, an idle worker on PostgreSQL replaces its listings and polls with one
+# check, at twice that interval. It stops doing so for this long if the check fails or finds work.
+_IDLE_AFTER_S = 10.0
 _MAX_LISTING_SHARE = 0.05  # of the time
 _FORGET_TENANT_S = 60.0  # after its last claim
 # A tenant that its limit holds is polled every `poll_s`, in case the limit was raised or a slot was
@@ -106,6 +110,8 @@ class Claimers:
         self._tenants: set[Claimer] = set()
         self._find_tenants_at = 0.0 if self._bases else inf
         self._found_no_tenants = not self._bases
+        may_idle = poll_s > _FIND_TENANTS_S and not store._calls.SINGLE_WRITER
+        self._idle_at = time.monotonic() + _IDLE_AFTER_S if may_idle else inf
         self._listing_backoff = Backoff()
         self._store = store
         self._engine = store._engine
@@ -151,7 +157,10 @@ class Claimers:
         if started_at < self._find_tenants_at:
             return
         try:
-            queues = session.execute(session.calls.active_tenants(self._bases))
+            if is_idle := started_at >= self._idle_at and self.found_all_empty():
+                self._idle_at = started_at + _IDLE_AFTER_S
+                is_idle = not session.execute(has_work([*self.by_queue], self._bases, self._poll_s))
+            queues = [] if is_idle else session.execute(session.calls.active_tenants(self._bases))
         except Exception as error:
             if is_permanent(error):
                 raise
@@ -164,8 +173,13 @@ class Claimers:
         self._listing_backoff.reset()
         self._found_no_tenants = not queues
         self._record_listing([self._claimer(queue) for queue in queues], time.monotonic())
-        slow_s = min((time.monotonic() - started_at) / _MAX_LISTING_SHARE, self._poll_s)
-        self._find_tenants_at = started_at + max(_FIND_TENANTS_S, slow_s)
+        wait_s = (time.monotonic() - started_at) / _MAX_LISTING_SHARE
+        if is_idle:
+            self._idle_at, self._poll_at = 0.0, started_at + self._poll_s
+            wait_s = max(wait_s, 2 * _FIND_TENANTS_S)
+        elif any(split_tenant(queue)[1] != NOTICE_TENANT for queue in queues):
+            self._idle_at = inf
+        self._find_tenants_at = started_at + max(_FIND_TENANTS_S, min(wait_s, self._poll_s))
 
     def _record_listing(self, active: list[Claimer], now: float) -> None:
         held = []

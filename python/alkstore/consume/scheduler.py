@@ -51,7 +51,7 @@ class Scheduler:
                 self._backoff.reset()
                 stop.wait(pause_s)
 
-    def _tick(self, execute: Execute) -> float:
+    def _tick(self, execute: Execute, may_be_due: bool = True) -> float:
         """Take or renew the leadership and fire due schedules. Return the seconds to sleep."""
         renewal_s = self._ttl_s / 3
         if not execute(self._calls.boolean("lead_schedules", owner=self._owner, ttl_s=self._ttl_s)):
@@ -64,6 +64,8 @@ class Scheduler:
         if not self._is_leader:
             self._is_leader = True
             log.info("scheduler %s is now the leader", self._owner)
+        if not may_be_due:
+            return renewal_s
         started_at = time.monotonic()
         fired = self._calls.fire_schedules(execute, None, BATCH_SIZE)
         elapsed_s = time.monotonic() - started_at

@@ -1,9 +1,19 @@
-"""The query with which an application reads its stored schedules."""
+"""The queries with which an application reads its stored schedules."""
 
 from ..calls import Call, Calls, Rows
 
 # A LEFT JOIN with this view would compute it for every schedule.
 _OWN = "FROM alkstore_schedule_details d WHERE d.name = s.name"
+
+
+def next_run_query(calls: Calls) -> Call[Rows]:
+    """Return the database's time and the earliest `next_run_at` or NULL, in Unix seconds."""
+    sql = """
+        SELECT extract(epoch FROM alkstore._now())::bigint,
+            extract(epoch FROM (SELECT min(next_run_at) FROM alkstore.schedules))::bigint"""
+    if calls.SINGLE_WRITER:
+        sql = "SELECT now, (SELECT min(next_run_at) FROM alkstore_schedules) FROM __alkstore_clock"
+    return Call(sql, (), list)
 
 
 def schedule_query(

@@ -9,7 +9,7 @@ import logging
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager, suppress
-from datetime import datetime, timedelta
+from datetime import UTC, datetime, timedelta
 from functools import partial
 from weakref import WeakSet
 
@@ -30,6 +30,7 @@ from .planning import (
     missed_times,
     schedule_arguments,
 )
+from .schedule_query import next_run_query
 from .schedule_rows import StoredSchedule, in_pages, reading, stored_schedules
 
 log = logging.getLogger("alkstore")
@@ -55,16 +56,19 @@ class PlanningScheduler(Scheduler):
         self._stop = stop
         self._checked_at: datetime | None = None  # by the database's clock
 
-    def _tick(self, execute: Execute) -> float:
+    def _tick(self, execute: Execute, may_be_due: bool = True) -> float:
         # Roles that were granted access before calendars existed can fire, but not plan.
         with unless_forbidden():
-            now, last = execute(reading(self._calls, name=""))[0], self._checked_at
+            [(now_s, next_s)] = execute(next_run_query(self._calls))
+            now, last = datetime.fromtimestamp(now_s, UTC), self._checked_at
             if last is None or now - last > _LONGEST_GAP:
                 self._upkeep.extend(runs_below=1)
             elif last - now > CLOCK_TOLERANCE:
                 self._upkeep.follow_clock()
+            else:  # the extra second is for the clock's rounding
+                may_be_due = next_s is not None and next_s <= now_s + self._ttl_s / 3 + 1
             self._checked_at = now
-        return 0 if self._stop.is_set() else super()._tick(execute)
+        return 0 if self._stop.is_set() else super()._tick(execute, may_be_due)
 
 
 @contextmanager

@@ -92,3 +92,19 @@ def test_a_schedule_can_be_restored_without_removing_the_others(shop):
     shop.start(task(BERLIN, "other"))
     register(shop.store, "shop", [task(BERLIN)], ["q"], remove=False)
     assert sorted(stored(shop.store)) == ["shop:other", "shop:report"]
+
+
+def test_the_scheduler_only_renews_its_lease_until_a_run_is_near(shop):
+    shop.start(task("@every 20s"))
+    scheduler, sent = PlanningScheduler(shop.store, 30, StopToken()), []
+
+    def execute(call):
+        sent.append(call)
+        return shop.store._engine.execute(call)
+
+    scheduler._tick(shop.store._engine.execute)
+    assert (scheduler._tick(execute), len(sent)) == (10, 2)
+    shop.go_to(shop.next_run_at())
+    scheduler._tick(execute)
+    drain(shop.store, {"q": shop.jobs.append})
+    assert len(shop.jobs) == 1
