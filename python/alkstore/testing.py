@@ -21,7 +21,7 @@ from functools import partial
 from inspect import signature
 from typing import TYPE_CHECKING, Any, Protocol, cast, overload
 
-from .calls import Call
+from .calls import Call, Calls, Rows
 from .calls.arguments import (
     may_have_tenants,
     split_tenant,
@@ -95,7 +95,9 @@ def enqueued(store: Any, queue: str | QueueBase[Any] | None = None) -> Any:
     if queue is None:
         raise TypeError("enqueued() needs a queue after the store")
     name = queue_name(queue)
-    call = store._calls.enqueued(name, tenant_prefix(name) if may_have_tenants(name) else None)
+    call = _pending_jobs(
+        store._calls, name, tenant_prefix(name) if may_have_tenants(name) else None
+    )
     return store._execute(lambda: call.then(lambda jobs: [decode_payload(*job) for job in jobs]))
 
 
@@ -390,3 +392,16 @@ class _Jobs:
     def close(self) -> None:
         while self._set_aside:
             self._set_aside.pop().release()
+
+
+def _pending_jobs(calls: Calls, queue: str, prefix: str | None) -> Call[Rows]:
+    """List the pending jobs of a queue and under a prefix, as (payload text, "job ID") rows."""
+    if calls.SINGLE_WRITER:
+        sql = """
+            SELECT payload, 'job ' || job_id FROM alkstore_jobs
+            WHERE (queue = ? OR instr(queue, ?) = 1)"""
+    else:
+        sql = """
+            SELECT payload::text, 'job ' || job_id FROM alkstore.jobs
+            WHERE (queue = $1::text OR strpos(queue, $2::text) = 1)"""
+    return Call(f"{sql} AND state = 'pending' ORDER BY job_id", (queue, prefix), list)

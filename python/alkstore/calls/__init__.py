@@ -24,8 +24,6 @@ from collections.abc import Callable, Generator, Iterable, Mapping, Sequence
 from typing import Any, Generic, NamedTuple, Protocol, TypeAlias, TypeVar
 
 Rows: TypeAlias = Sequence[Sequence[Any]]
-# For each job, the arguments of `enqueue` by name: `queue`, `payload` as JSON text, and options.
-Jobs: TypeAlias = Sequence[Mapping[str, Any]]
 
 T = TypeVar("T")
 T_co = TypeVar("T_co", covariant=True)
@@ -157,9 +155,6 @@ class Calls(Protocol):
     ) -> Call[list[int]]:
         """Return the new job IDs in order. Unlike in `enqueue`, payloads are not encoded yet."""
 
-    def enqueue_each(self, jobs: Jobs) -> Call[list[int]]:
-        """Like `enqueue_batch`, for jobs that have their own options, except `unique_key`."""
-
     def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]:
         """Return rows of CLAIM_COLUMNS. A large payload is replaced with an empty string."""
 
@@ -186,17 +181,9 @@ class Calls(Protocol):
     def child_results(self, queue: str, job_id: int) -> Call[list[Any]]: ...
     def is_notice(self, queue: str, job_id: int) -> Call[bool]: ...
     def dead_jobs(self, queue: str, n: int) -> Call[list[list[Any]]]: ...
-    def enqueued(self, queue: str, prefix: str | None) -> Call[Rows]:
-        """List the pending jobs of a queue and under a prefix, as (payload text, "job ID") rows."""
-
     def add_children(
         self, queue: str, job_id: int, child_queue: str, child_ids: list[int | None]
     ) -> Call[bool]: ...
-    def enqueue_tree(self, jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
-        """Like `enqueue_each`, and make each job a child of the earlier job at its position in
-        `parents`. This is one statement on PostgreSQL, and needs a transaction on SQLite.
-        """
-
     def parent_id(self, job_id: int) -> Call[int | None]:
         """Return the ID of the parent that is waiting for this job."""
 
@@ -232,9 +219,6 @@ class Calls(Protocol):
 
     def limited_backlogs(self) -> Call[set[str]]:
         """Return the limited queues with a backlog, and those whose shared limit holds a job."""
-
-    def postponed_parents(self, queues: Sequence[str]) -> Call[set[str]] | None:
-        """Return the queues in which a claim has postponed a parent, if the engine does that."""
 
     def schedule(
         self, call_name: str, name: str, spec: str, queue: str, payload: str, **options: int | str

@@ -11,7 +11,7 @@ from itertools import islice
 from typing import Any, NamedTuple, TypeVar
 
 from ..errors import InvalidOption, InvalidPayload
-from . import Call, Jobs, Rows, Script
+from . import Call, Script
 
 T = TypeVar("T")
 
@@ -22,7 +22,6 @@ MESSAGE_LIMIT = 7999  # the largest payload of PostgreSQL's NOTIFY, in bytes
 STATEMENT_LIMIT = 999_000_000
 # Tiny items would fill the memory long before that limit. These many take about a gigabyte.
 MAX_ITEMS = 10_000_000  # payloads or job IDs
-MAX_CALLS = 2_000_000  # prepared calls of tasks
 _ENGINE_DEPTH = 1000  # both engines accept at least this many levels
 TOO_DEEP = "the payload is nested too deeply: use at most 500 levels of arrays and objects"
 
@@ -135,12 +134,6 @@ def check_batch_size(total: int) -> None:
         )
 
 
-def check_calls(count: int, size: int) -> None:
-    check_batch_size(size)
-    if count > MAX_CALLS:
-        raise InvalidPayload(f"invalid_payload: more than {MAX_CALLS} jobs: send smaller batches")
-
-
 def bounded(name: str, items: Iterable[T]) -> Iterator[T]:
     """Yield the items of an argument, and raise after MAX_ITEMS unless they are in memory."""
     yield from islice(rest := iter(items), None if isinstance(items, list | tuple) else MAX_ITEMS)
@@ -149,15 +142,6 @@ def bounded(name: str, items: Iterable[T]) -> Iterator[T]:
         if name == "payloads":
             raise InvalidPayload(f"invalid_payload: {problem}")
         raise InvalidOption(f"invalid_option: {problem}")
-
-
-def call_with_jobs(
-    sql: str, jobs: Jobs, read: Callable[[Rows], T], limit: Callable[[], Call[int]]
-) -> Call[T]:
-    """Describe a statement whose only parameter is `jobs` as a JSON array."""
-    array = json.dumps(jobs, ensure_ascii=False)
-    check_batch_size(byte_size(array))
-    return _with_checks(Call(sql, (array,), read), [job["payload"] for job in jobs], limit)
 
 
 def _escaped_size(text: str) -> int:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import math
 import re
 from datetime import timedelta
 from fractions import Fraction
@@ -28,7 +27,6 @@ _UNITS = {
     for name in names.split()
 }
 _PART = re.compile(r"([0-9]+(?:\.[0-9]+)?|\.[0-9]+) *([A-Za-z]+) *")
-_LONGEST_TEXT = 100
 
 _SPEC_UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 _ADVERBS = {"minutely": "minute", "hourly": "hour", "daily": "day", "weekly": "week"}
@@ -43,20 +41,7 @@ _EXAMPLE = f"{_GRAMMAR} An example is '@every 90m'."
 _GUIDE = "For calendar schedules, see docs/guides/periodic-jobs.md."
 
 
-def parse_seconds(text: str) -> float:
-    """Parse a duration such as 90, 1.5, 90s or 1h30m. Raises ValueError with the reason."""
-    if len(text) > _LONGEST_TEXT:
-        raise ValueError(f"expected at most {_LONGEST_TEXT} characters")
-    try:
-        seconds = float(text)
-    except ValueError:
-        return float(_sum_of_parts(text))
-    if not math.isfinite(seconds):
-        raise ValueError("expected a finite number of seconds")
-    return seconds
-
-
-def _sum_of_parts(text: str) -> Fraction:
+def sum_of_parts(text: str) -> Fraction:
     total, position = Fraction(0), 0
     previous: Fraction | None = None
     while part := _PART.match(text, position):
@@ -122,7 +107,7 @@ def _advice(spec: str) -> str:
         return f"The unit is missing, as in '@every {text}s'. {_GRAMMAR}"
     text = _ADVERBS.get(text, text)
     try:
-        return _interval_advice(float(_sum_of_parts(f"1{text}" if text in _UNITS else text)))
+        return _interval_advice(float(sum_of_parts(f"1{text}" if text in _UNITS else text)))
     except ValueError:
         return _EXAMPLE
 

@@ -145,14 +145,6 @@ def migration_statements(engine: str, *, schema: str | None = None) -> list[str]
     return split_sqlite(text) if engine == "sqlite" else [_postgres_statement(text, schema)]
 
 
-def migration_script(engine: str, *, schema: str | None = None) -> str:
-    """Return the statements as the text of a migration file, separated by breakpoints."""
-    statements = migration_statements(engine, schema=schema)
-    name = "SQLite" if engine == "sqlite" else "PostgreSQL"
-    header = f"-- Installs alkstore {SCHEMA_VERSION} on {name}, or upgrades an earlier version.\n"
-    return header + f"{BREAKPOINT}\n".join(f"{statement};\n" for statement in statements)
-
-
 def split_sqlite(script: str) -> list[str]:
     """Split a script into statements, without the comments between them and the semicolons.
 

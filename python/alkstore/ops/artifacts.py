@@ -6,13 +6,14 @@ from pathlib import Path
 
 from ..engines.installers import (
     _SQL,
+    BREAKPOINT,
     ENGINES,
     SCHEMA_VERSION,
     _postgres_installer,
     _postgres_parts,
     _read,
     installer,
-    migration_script,
+    migration_statements,
 )
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
@@ -68,3 +69,11 @@ def write_files(directory: Path) -> None:
         file = directory / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.write_text(text, encoding="utf-8")
+
+
+def migration_script(engine: str, *, schema: str | None = None) -> str:
+    """Return the statements as the text of a migration file, separated by breakpoints."""
+    statements = migration_statements(engine, schema=schema)
+    name = "SQLite" if engine == "sqlite" else "PostgreSQL"
+    header = f"-- Installs alkstore {SCHEMA_VERSION} on {name}, or upgrades an earlier version.\n"
+    return header + f"{BREAKPOINT}\n".join(f"{statement};\n" for statement in statements)

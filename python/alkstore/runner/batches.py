@@ -15,10 +15,10 @@ from typing import Any, Generic, ParamSpec
 from ..calls import Call, Execute, Operation, no_rows, run_script
 from ..calls.arguments import payload_text, short_repr, whole_seconds_or_none
 from ..calls.methods import execute_in_tx
-from ..calls.payloads import check_calls
 from ..errors import InvalidOption, InvalidPayload
 from ..store import StoreCalls
 from .atomic import atomically
+from .bulk import check_calls, enqueue_tree
 from .continuation import Continuation
 from .debounce import DEBOUNCE_OPTIONS
 from .producer import Enqueueing, PreparedCall, Producer, Stores, shared_tx
@@ -178,7 +178,7 @@ class Tree:
             is_found = queue in (None, task.queue) or queue in task._definition.app_queues
             text = payload_text(payload if is_found else payload | {"parent_queue": queue})
             jobs.append(arguments[task] | {"payload": text})
-        return store._calls.enqueue_tree(jobs, self._parents)
+        return enqueue_tree(store._calls, jobs, self._parents)
 
 
 def _checked_calls(

@@ -30,13 +30,13 @@ from uuid import UUID
 
 from ..calls.arguments import Duration, payload_text, public_name, seconds, short_repr, split_tenant
 from ..calls.methods import execute_in_tx
-from ..calls.payloads import check_calls
 from ..calls.transaction import AsyncTx, Tx
 from ..errors import InvalidOption, InvalidPayload
 from ..job import Limit
 from ..queue import Queue
 from ..store import Store, StoreCalls
 from . import debounce
+from .bulk import check_calls, enqueue_each
 from .dead_jobs import mark_if_from_hook
 from .declarations import check_expiry, check_tenant_limit, queue_of
 from .keyed_schedules import KeyedSchedules
@@ -310,7 +310,7 @@ class Producer:
             task._job_arguments(store) | {"payload": payload_text(payload)}
             for payload, task in zip(payloads, tasks, strict=True)
         ]
-        call = store._calls.enqueue_each(jobs).within(self._options.get("tx"))
+        call = enqueue_each(store._calls, jobs).within(self._options.get("tx"))
         return execute_in_tx(store, lambda: call)
 
 

@@ -16,6 +16,7 @@ import sqlalchemy
 
 from alkstore import Busy, InvalidOption, InvalidPayload, Progress
 from alkstore.calls import batches, payloads
+from alkstore.runner import bulk
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued
 from tests.harness import releases
@@ -274,7 +275,7 @@ def test_escaping_a_tenants_limit_is_logged_once(app, caplog, limit, inherit):
 @pytest.mark.parametrize("limits", [["MAX_ITEMS", "MAX_CALLS"], ["STATEMENT_LIMIT"]])
 def test_an_endless_batch_is_refused(shop, monkeypatch, limits):
     for name in limits:
-        monkeypatch.setattr(payloads, name, 1000)
+        monkeypatch.setattr(bulk if name == "MAX_CALLS" else payloads, name, 1000)
     store, call = shop.app.store, shop.part.prepare(1)
     shop.app.task(lambda: shop.app.continue_with(repeat(call, 2000))).enqueue()
 

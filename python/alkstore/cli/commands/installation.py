@@ -8,8 +8,9 @@ from collections.abc import Iterable
 from typing import Any
 
 from ...engines.inspection import lost_tables, missing_objects
-from ...engines.installers import ENGINES, SCHEMA_VERSION, installer, migration_script
+from ...engines.installers import ENGINES, SCHEMA_VERSION, installer
 from ...errors import AlkstoreError, InvalidOption, VersionMismatch
+from ...ops.artifacts import migration_script
 from ...ops.connections import connect_views, open_existing_store
 from ...ops.formatting import printable
 from ...store import run_installer

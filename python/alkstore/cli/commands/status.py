@@ -17,7 +17,6 @@ from textwrap import fill, indent, wrap
 
 from ...calls.arguments import sized_name
 from ...engines.inspection import install_command
-from ...engines.sqlite.connections import has_wal_reset_bug
 from ...errors import AlkstoreError, Busy, MissingObjects, Unavailable
 from ...ops.durations import duration
 from ...ops.formatting import (
@@ -358,3 +357,9 @@ def _locks(options: argparse.Namespace) -> Iterable[str]:
             *(relative_time(lock[column], now) for column in ("acquired_at", "expires_at")),
         ],
     )
+
+
+def has_wal_reset_bug(version: tuple[int, ...]) -> bool:
+    """True for the SQLite releases in which a checkpoint can race with a write and lose data."""
+    backported = (3, 44, 6) <= version < (3, 45) or (3, 50, 7) <= version < (3, 51)
+    return version < (3, 51, 3) and not backported

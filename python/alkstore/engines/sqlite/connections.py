@@ -20,12 +20,6 @@ _BEGIN = re.compile(r"\s*BEGIN\b", re.IGNORECASE)
 _COMMIT = re.compile(r"\s*(COMMIT|END)\b", re.IGNORECASE)
 
 
-def has_wal_reset_bug(version: tuple[int, ...]) -> bool:
-    """True for the SQLite releases in which a checkpoint can race with a write and lose data."""
-    backported = (3, 44, 6) <= version < (3, 45) or (3, 50, 7) <= version < (3, 51)
-    return version < (3, 51, 3) and not backported
-
-
 @contextmanager
 def connected(path: str, busy_timeout_s: float, *, create: bool = True) -> Iterator[Connection]:
     """Open a connection for the block to set up. It stays open unless the block raises.
