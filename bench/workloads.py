@@ -28,9 +28,10 @@ WORKLOADS = {
     "queues": "20 queues",
     "retries": "10% of jobs retried",
     "serial": "1,000 serial keys",
+    "prefetched": "1,000 serial keys, with `prefetch_keys`",
     "coroutines": "Coroutine handlers",
 }
-JOBS = {"serial": 12_000, "idle": 0}
+JOBS = {"serial": 12_000, "prefetched": 24_000, "idle": 0}
 DEFAULT_JOBS = 60_000
 IDLE_S = 20  # a multiple of the polling and check-in intervals
 
@@ -78,6 +79,9 @@ def against(
 ) -> str:
     """Compare each workload with the same workload in a release."""
     names = [name for name in WORKLOADS if name in workloads]
+    if "prefetched" in names and [*map(int, release.split("."))] < [0, 16]:
+        report.progress(f"Skipping the workload 'prefetched': {release} has no prefetch_keys.")
+        names.remove("prefetched")
     cases = [Case(d, v, name) for d in databases for name in names for v in (CHECKOUT, release)]
     rates = measure_rates(cases, rounds, scale)
     rows = [

@@ -21,12 +21,13 @@ HANDLERS, JOB_S = 50, 0.05
 
 
 @contextmanager
-def distant(url: str) -> Iterator[str]:
+def distant(url: str, round_trip_s: float | None = None) -> Iterator[str]:
     """Yield the URL through a proxy, whose own process keeps it from competing for the GIL."""
     port = urlsplit(url).port or 0
     with socket.create_server(("127.0.0.1", 0)) as listener:
         context = multiprocessing.get_context("fork")
-        process = context.Process(target=_forward, args=(listener, port), daemon=True)
+        delay_s = (round_trip_s or ROUND_TRIP_S) / 2
+        process = context.Process(target=_forward, args=(listener, port, delay_s), daemon=True)
         process.start()
         try:
             yield url.replace(f":{port}/", f":{listener.getsockname()[1]}/")
@@ -35,7 +36,7 @@ def distant(url: str) -> Iterator[str]:
             process.join()
 
 
-def _forward(listener: socket.socket, port: int) -> None:
+def _forward(listener: socket.socket, port: int, delay_s: float) -> None:
     other_end: dict[socket.socket, socket.socket] = {}  # by the sockets that are still readable
     delayed: deque[tuple[float, socket.socket, bytes]] = deque()
     while True:
@@ -52,7 +53,7 @@ def _forward(listener: socket.socket, port: int) -> None:
             with suppress(ConnectionError):
                 data = source.recv(1 << 16)
             sink = other_end[source] if data else other_end.pop(source)
-            delayed.append((time.monotonic() + ROUND_TRIP_S / 2, sink, data))
+            delayed.append((time.monotonic() + delay_s, sink, data))
         while delayed and delayed[0][0] <= time.monotonic():
             _, sink, data = delayed.popleft()
             with suppress(OSError):

@@ -23,7 +23,7 @@ def queue_names(workload: str) -> list[str]:
 
 def fill(store: alkstore.Store, workload: str, jobs: int) -> None:
     queues = [store.queue(name) for name in queue_names(workload)]
-    if workload == "serial":
+    if workload in ("serial", "prefetched"):
         with store.transaction() as tx:
             for number in range(jobs):
                 queues[0].enqueue(number, tx=tx, serial_key=f"k{number % SERIAL_KEYS}")
@@ -37,7 +37,8 @@ def fill(store: alkstore.Store, workload: str, jobs: int) -> None:
 
 def start_worker(store: alkstore.Store, workload: str, handler: Any, concurrency: int) -> Any:
     handlers = dict.fromkeys(queue_names(workload), handler)
-    worker = alkstore.Worker(store, handlers, concurrency=concurrency)
+    options: dict[str, Any] = {"prefetch_keys": True} if workload == "prefetched" else {}
+    worker = alkstore.Worker(store, handlers, concurrency=concurrency, **options)
     thread = threading.Thread(target=worker.run, daemon=True)
     thread.start()
     return thread

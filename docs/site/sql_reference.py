@@ -46,6 +46,7 @@ TOPICS = {
     },
     "Workers with many jobs": {
         "claim_with_capacity": "claim-capacity find-claims",
+        "claim_with_key_prefetch": "claim-key-prefetch find-claims",
         "claim_result": "claim-capacity",
         "claim_stop": "claim-capacity",
         "settle_batch": "settle-batch valid",
@@ -128,6 +129,7 @@ TOPICS = {
         "outbox_enqueue": "outbox",
         "outbox_claim": "outbox",
         "outbox_claim_with_capacity": "outbox claim-capacity",
+        "outbox_claim_with_key_prefetch": "outbox claim-key-prefetch",
         "outbox_get_job": "outbox get-job",
         "outbox_cancel": "outbox cancel",
         "outbox_sweep_expired": "outbox sweep",

@@ -508,6 +508,7 @@ BEGIN
       'GRANT EXECUTE ON FUNCTION alkstore.%I TO %s', n.name, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
       ('claim_with_capacity', '{claim}'::text[]), ('outbox_claim_with_capacity', '{outbox_claim}'),
+      ('claim_with_key_prefetch', '{claim,claim_with_capacity}'), ('outbox_claim_with_key_prefetch', '{outbox_claim,outbox_claim_with_capacity}'),
       ('find_claims', '{claim,outbox_claim}'), ('settle_batch', '{ack,ack_batch}'),
       ('set_schedule', '{schedule}'), ('extend_calendar', '{schedule}'), ('active_tenants', '{claim}'),
       ('cancel_batch', '{cancel}'), ('get_batch', '{child_jobs,jobs}'), ('get_parent', '{add_children,claim}'), ('set_shared_limit', '{set_limit}'),

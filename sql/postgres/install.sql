@@ -102,6 +102,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/claim.sql
 \ir queue/find_claims.sql
 \ir queue/claim_with_capacity.sql
+\ir queue/claim_with_key_prefetch.sql
 \ir queue/ack.sql
 \ir queue/retry.sql
 \ir queue/release.sql

@@ -84,6 +84,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/admit.sql
 .read sql/sqlite/queue/find_claims.sql
 .read sql/sqlite/queue/claim_with_capacity.sql
+.read sql/sqlite/queue/claim_with_key_prefetch.sql
 .read sql/sqlite/queue/ack.sql
 .read sql/sqlite/queue/retry.sql
 .read sql/sqlite/queue/release.sql

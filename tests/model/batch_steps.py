@@ -26,7 +26,12 @@ INVALID_OUTCOMES = (
 class BatchSteps(ClaimSteps):
     # -- Claiming
 
-    def claim_with_capacity(self, rng: Random, queue: str | None = None) -> None:
+    def claim_with_key_prefetch(self, rng: Random) -> None:
+        self.claim_with_capacity(rng, prefetch_keys=True)
+
+    def claim_with_capacity(
+        self, rng: Random, queue: str | None = None, prefetch_keys: bool = False
+    ) -> None:
         queue = queue or self.choose_queue(rng)
         n = rng.choice((None, 1, 2, 2, 3, 3, 9, 9, 2**63 - 1, 0, -1))
         capacity = rng.choice((None, None, 0, 0, 1, 1, 1, 2, 2**31 - 1))
@@ -38,14 +43,18 @@ class BatchSteps(ClaimSteps):
         arguments = (rng.choice(("w1", "w2")), n, capacity, idle, instance, request)
         self.avoid_own_notices(queue)
         self.avoid_seeming_backlog(queue)
-        self.log_step(f"claim_with_capacity {arguments} of {queue}")
+        call = "claim_with_key_prefetch" if prefetch_keys else "claim_with_capacity"
+        self.log_step(f"{call} {arguments} of {queue}")
         results = []
         for driver in self.drivers:
-            rows, stopped_by = dispatch(driver, queue, "claim_with_capacity", *arguments)
+            rows, stopped_by = dispatch(driver, queue, call, *arguments)
             results.append((self.in_model_ids(driver, rows), stopped_by))
         observed = ([row[0] for row in results[0][0]], results[0][1])
         taken, stopped_by = self.model.claim_with_capacity(
-            queue, *arguments, observed=observed if self.may_skip_jobs else None
+            queue,
+            *arguments,
+            prefetch_keys=prefetch_keys,
+            observed=observed if self.may_skip_jobs else None,
         )
         expected = ([self.claim_row(job) for job in taken], stopped_by)
         self.assert_agree(expected, lambda driver: results[self.drivers.index(driver)])

@@ -8,6 +8,7 @@ from __future__ import annotations
 import json
 import sqlite3
 from collections.abc import Callable, Sequence
+from functools import partialmethod
 from typing import Any, Self
 
 import psycopg
@@ -155,10 +156,12 @@ class Postgres(Driver, streams.Postgres):
         sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM {claim}(%s, %s, %s::bigint)"
         return self.run(sql, queue, worker_id, n)
 
-    def claim_with_capacity(self, queue: str, *arguments: Any) -> tuple[list[Row], str | None]:
+    def claim_with_capacity(
+        self, queue: str, *arguments: Any, call: str = "claim_with_capacity"
+    ) -> tuple[list[Row], str | None]:
         sql = (
             f"SELECT {_as_numbers(CLAIM_COLUMNS)}, stopped_by "
-            f"FROM {self._function('claim_with_capacity')}"
+            f"FROM {self._function(call)}"
             "(%s, %s, %s::bigint, %s::bigint, %s::boolean, %s::text, %s::bigint)"
         )
         rows = self.run(sql, queue, *arguments)
@@ -168,6 +171,8 @@ class Postgres(Driver, streams.Postgres):
             assert stopped_by is not None, "the last row has neither a job nor a reason"
         assert [row[-1] for row in rows] == [None] * len(rows)
         return [row[:-1] for row in rows], stopped_by
+
+    claim_with_key_prefetch = partialmethod(claim_with_capacity, call="claim_with_key_prefetch")
 
     def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
         find_claims = "alkstore.find_claims(%s, %s, %s::bigint, %s::boolean)"
@@ -405,15 +410,19 @@ class Sqlite(Driver, streams.Sqlite):
         )
         return _claimed_rows(self.run(sql, queue, worker_id, n)[0][0])
 
-    def claim_with_capacity(self, queue: str, *arguments: Any) -> tuple[list[Row], str | None]:
+    def claim_with_capacity(
+        self, queue: str, *arguments: Any, call: str = "claim_with_capacity"
+    ) -> tuple[list[Row], str | None]:
         sql = f"""
-            INSERT INTO alkstore_claim_with_capacity(
+            INSERT INTO alkstore_{call}(
               {self.kind}, worker_id, n, capacity, idle, instance, request)
             VALUES (?, ?, ?, ?, ?, ?, ?)
             RETURNING (SELECT jobs FROM alkstore_claimed_json),
               (SELECT stopped_by FROM alkstore_claim_stop)"""
         [(jobs, stopped_by)] = self.run(sql, queue, *arguments)
         return _claimed_rows(jobs), stopped_by
+
+    claim_with_key_prefetch = partialmethod(claim_with_capacity, call="claim_with_key_prefetch")
 
     def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
         sql = (

@@ -326,10 +326,14 @@ LIMITS = {
 BATCHES = {
     "a job with one attempt waits for a handler": (
         (
-            "j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait",
-            "j.serial_key IS NULL AS may_wait",
+            " AND j.max_attempts > 1 AS may_wait",
+            " AS may_wait",
         ),
-        ("  max_attempts = 1 OR (SELECT k.serial_key", "  (SELECT k.serial_key"),
+        ("  max_attempts = 1, (SELECT k.serial_key", "  0, (SELECT k.serial_key"),
+    ),
+    "no key is prefetched": (
+        ("IS NOT DISTINCT FROM 'on';  -- claim_with_key", "IS NOT DISTINCT FROM 'no';  --"),
+        ("1), 1, NEW.instance", "1), 0, NEW.instance"),
     ),
     "a busy worker gets a job that must run alone": (
         ("p.position = 1 AND idle AND", "p.position = 1 AND"),

@@ -159,6 +159,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "enqueue": ("queue", "payload", *OPTIONS),
     "claim": ("queue", "worker_id", "n"),
     "claim_with_capacity": ("queue", *CAPACITY_CLAIM),
+    "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM),
     "find_claims": ("queue", "instance", "request", "peek"),
     "ack": ("queue", "job_id", "attempt"),
     "release": ("queue", "job_id", "attempt", "delay_s"),
@@ -228,6 +229,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "outbox_enqueue": ("outbox", "payload", *OUTBOX_OPTIONS),
         "outbox_claim": ("outbox", "worker_id", "n"),
         "outbox_claim_with_capacity": ("outbox", *CAPACITY_CLAIM),
+        "outbox_claim_with_key_prefetch": ("outbox", *CAPACITY_CLAIM),
         "outbox_get_job": ("outbox", "job_id"),
         "outbox_cancel": ("outbox", "job_id"),
         "outbox_sweep_expired": ("outbox",),
@@ -237,6 +239,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "enqueue": ("queue", "payload", *OPTIONS, "outbox", "job_id"),
         "claim": ("queue", "worker_id", "n", "outbox"),
         "claim_with_capacity": ("queue", *CAPACITY_CLAIM, "outbox"),
+        "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM, "outbox"),
         "ack_batch": ("queue", "job_id", "attempt"),
         "add_children": ("queue", "job_id", "child_queue", "child_id"),
         "settle_batch": ("queue", "job_id", "attempt", "outcome", "error", "delay_s"),
@@ -438,6 +441,7 @@ class SqliteFuzzer(Fuzzer):
     optional = frozenset(
         {("fire_schedules", "name"), ("enqueue", "job_id"), ("settle_batch", "error")}
         | {("claim_with_capacity", "outbox")}
+        | {("claim_with_key_prefetch", "outbox")}
         | {(call, "outbox") for call in ("enqueue", "claim", "cancel", "sweep_expired")}
     )
     native_errors = re.compile("datatype mismatch")  # a non-numeric job_id

@@ -352,6 +352,7 @@ class Model(Streams):
         instance: str | None,
         request: int | None,
         *,
+        prefetch_keys: bool = False,
         observed: tuple[list[int], str | None] | None = None,
     ) -> tuple[list[Job], str | None]:
         """Return the claimed jobs and stopped_by.
@@ -380,7 +381,7 @@ class Model(Streams):
         def misfit(job: Job, position: int) -> str | None:
             if job.suspected_poison(self.now):
                 return None if position == 0 and idle is not False and capacity else "alone"
-            may_wait = job.max_attempts > 1 and job.serial_key is None
+            may_wait = job.max_attempts > 1 and (prefetch_keys or job.serial_key is None)
             return None if may_wait or position < capacity else "capacity"
 
         if observed is not None:

@@ -37,7 +37,8 @@ LIMIT_WEIGHTS = WEIGHTS | {
     "jump_to_deadline": 12, "schedule": 0, "unschedule": 0, "fire_schedules": 0,
 }  # fmt: skip
 BATCH_WEIGHTS = {
-    "enqueue": 12, "enqueue_batch": 6, "claim_with_capacity": 24, "settle_batch": 10,
+    "enqueue": 12, "enqueue_batch": 6, "claim_with_capacity": 14, "claim_with_key_prefetch": 10,
+    "settle_batch": 10,
     "find_claims": 8, "lapse_claim": 8, "jump_to_deadline": 4, "move_clock": 2, "cancel": 2,
     "revive": 3, "sweep_expired": 1, "pause_or_resume": 1, "begin_or_savepoint": 1,
     "commit_or_rollback": 2,

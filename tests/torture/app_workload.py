@@ -48,7 +48,7 @@ WORKER_COMMANDS = {
 WORKER_ROLES = ("threads", "loop", "spawn")
 # The options of `alkstore worker`. An App's role "loop" awaits Worker.arun() instead.
 WORKER_OPTIONS = {
-    "threads": ["--concurrency=4"],
+    "threads": ["--concurrency=4", "--prefetch-keys"],
     "loop": ["--concurrency=4"],
     "spawn": ["--processes=2", f"--max-memory-mb={MAX_MEMORY_MB}"],
     "burst": ["--concurrency=4", "--burst", "--no-scheduler"],

@@ -139,6 +139,7 @@ class BindingProcess:
             {"served": self.handle, "busy": self.handle, self.store.outbox("sent"): self.handle},
             concurrency=4,
             tenants=True,
+            prefetch_keys=self.rng.random() < 0.5,
             stop=self.stop,
             poll_s=self.poll_s,
             drain_s=DRAIN_S,

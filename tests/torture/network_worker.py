@@ -49,7 +49,7 @@ class Role(NamedTuple):
 # Each worker also serves a queue of its own, which has the worker's name.
 WORKERS = {
     "twin1": Role("id-twins", {"concurrency": 6}),
-    "twin2": Role("id-twins", {"concurrency": 6}),
+    "twin2": Role("id-twins", {"concurrency": 6, "prefetch_keys": True}),
     "distant": Role("id-distant", {"concurrency": 4}),
     # After a stall, each long job briefly has two handlers. Other jobs must still find a free one.
     "coroutines": Role("id-coroutines", {"concurrency": 2 * LONG_JOBS + 20}),

@@ -306,6 +306,7 @@ class Round(NamedTuple):
     instance: str | None = None
     request: int | None = None
     meanwhile: Callable[[], None] | None = None  # see `Call`; only PostgreSQL calls it
+    claim_call: str = "claim_with_capacity"  # or claim_with_key_prefetch
 
 
 class RoundResult(NamedTuple):

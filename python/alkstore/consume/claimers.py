@@ -97,6 +97,7 @@ class Claimers:
         worker_id: str,
         poll_s: float,
         with_tenants: bool = False,
+        claim_call: str = "claim_with_capacity",
     ) -> None:
         self.rotation = Rotation()
         self.by_queue = {q: Claimer(q, QueueActivity(), self.rotation.group(q)) for q in queues}
@@ -111,6 +112,7 @@ class Claimers:
         self._engine = store._engine
         self._wakeup = wakeup
         self._worker_id = worker_id
+        self._round = partial(Round, claim_call=claim_call)
         self._poll_s = poll_s
         self._poll_at = 0.0
         self._timers: list[tuple[float, str]] = []  # `timer_at` and the queue, sorted
@@ -206,7 +208,8 @@ class Claimers:
     def due(self, paused: Container[str] = ()) -> list[Claimer]:
         """Return the next queues that need a claim or a poll, in the order of their turns."""
         now = time.monotonic()
-        candidates = [self._claimer(self._rechecks.popleft()) for _ in range(len(self._rechecks))]
+        rechecks = [self._rechecks.popleft() for _ in range(len(self._rechecks))]
+        candidates = [self._claimer(queue) for queue in dict.fromkeys(rechecks)]
         while self._woken:
             claimer = self._woken.popleft()
             if claimer.subscription.woken:  # otherwise a later claim has covered the wake-up
@@ -301,7 +304,7 @@ class Claimers:
         self._request += 1
         self._requested_at = requested_at = time.monotonic()
         self._unanswered.update(dict.fromkeys(wanted, self._request))
-        work = Round(
+        work = self._round(
             outcomes, wanted, self._worker_id, idle, self._instance, self._request, meanwhile
         )
         try:

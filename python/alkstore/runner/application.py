@@ -79,7 +79,11 @@ class AppWorker(Worker[Any]):
     @contextmanager
     def _started(self, stop: StopToken) -> Iterator[None]:
         startup = Startup(
-            self._application, self.handlers, scheduler=self._scheduler, burst=self.burst
+            self._application,
+            self.handlers,
+            scheduler=self._scheduler,
+            burst=self.burst,
+            claim_call=self._claim_call,
         )
         with restoring(startup, stop), self._scheduling(startup, stop):
             self.has_drained = False

@@ -34,6 +34,7 @@ class Options(NamedTuple):
     worker_id: str | None = None
     max_memory_mb: int | None = None
     cleanup_s: float | None = None
+    prefetch_keys: bool = False
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -129,6 +130,12 @@ def add_options(parser: ArgumentParser) -> None:
         action="store_false",
         help="let a running job finish after it is cancelled, instead of stopping its coroutine "
         "or process",
+    )
+    parser.add_argument(
+        "--prefetch-keys",
+        action="store_true",
+        help="prefetch jobs with serial keys too, which speeds up short jobs with many keys; a "
+        "crash then blocks more keys until their visibility timeout",
     )
     parser.add_argument(
         "--health",

@@ -134,6 +134,7 @@ def _create_worker(
         sweep_s=options.sweep_s,
         burst=options.burst,
         stop_cancelled=options.stop_cancelled,
+        prefetch_keys=options.prefetch_keys,
     )
 
 

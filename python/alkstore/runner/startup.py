@@ -31,7 +31,13 @@ class Startup:
     """One start of a worker. `run()` sets the attributes that depend on the role."""
 
     def __init__(
-        self, application: Application, served: Collection[str], *, scheduler: bool, burst: bool
+        self,
+        application: Application,
+        served: Collection[str],
+        *,
+        scheduler: bool,
+        burst: bool,
+        claim_call: str = "claim_with_capacity",
     ) -> None:
         self.application = application
         self.role = Role()
@@ -44,6 +50,7 @@ class Startup:
         self.schedules = {task.name: task for task in declarations}
         self.last_seen: dict[str, StoredSchedule] = {}  # includes schedules removed since then
         self._served = served
+        self._claim_call = claim_call
         self._scheduler = scheduler
         self._firing = ["fire_schedules"] if burst else ["fire_schedules", "lead_schedules"]
         self._changes: list[Change] = []
@@ -144,7 +151,7 @@ class Startup:
         changes = differing(self.application.store, readable)
         refused = [change for change in changes + unread if not role.may(change.call)]
 
-        claiming = ["claim_with_capacity", "settle_batch"]
+        claiming = [self._claim_call, "settle_batch"]
         if self.application.settings.results:
             claiming += ["set_result", "queue_settings"]
         if not role.may(*claiming):

@@ -45,6 +45,8 @@ _LAST_FLUSH_S = 2.0  # how long a shutdown keeps sending outcomes that fail or m
 _LAST_FLUSH_PAUSE_S = 0.1
 
 _MAX_CHAIN_S = 0.1  # after this long, the dispatcher attends to time limits and polls
+_HANDOFF_ROUNDS = 3  # after a short batch, empty claims and a poll take up to this many round trips
+_MAX_HANDOFF_S = 0.25  # in case the last round waited for a lock
 _ALONE_WAIT_S = 10.0  # how long to wait for other jobs to finish before running an `alone` job
 _ALONE_CHECK_S = 0.25  # how often to check meanwhile whether another worker has taken that job
 
@@ -73,6 +75,7 @@ class Dispatcher:
             settings.worker_id,
             settings.poll_s,
             with_tenants=settings.tenants,
+            claim_call=settings._claim_call,
         )
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed
@@ -246,8 +249,8 @@ class Dispatcher:
         starts_batch = self._in_flight.finish(claimed, outcome)
         self._start_jobs()
         # The outcome may free a slot, and can go with that claim. It may also unblock the next job
-        # of a key, for which a tenant's queue gets no wake-up notification.
-        if (job := claimed.job).limited or (job.serial_key is not None and job.tenant is not None):
+        # of a key, whose notification would take a round trip, and is not sent for a tenant.
+        if (job := claimed.job).limited or job.serial_key is not None:
             self._claimers.recheck(job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:
             self._wakeup.notify()
@@ -360,6 +363,8 @@ class Rounds:
         self._settled: list[Outcome] = []  # freed at delivery, when the server may be working
         self._delivery_error: Exception | None = None
         self._stragglers: set[ClaimedJob] = set()  # still in flight after _ALONE_WAIT_S
+        self._handoff_queues: set[str] = set()  # see `_expect_handoff`
+        self._handoff_until = 0.0
         self.paused: set[str] = set()  # queues whose jobs an executor cannot start for now
 
     def due(self) -> list[Claimer]:
@@ -373,6 +378,8 @@ class Rounds:
         """
         if self._completer.must_flush():
             self._completer.flush(session)
+        if wait_s := self._handoff_in_s(due):
+            return wait_s
         idle = False
         if blocked := next((claimer for claimer in due if claimer.alone_since < inf), None):
             due, idle = [blocked], self._is_idle(blocked.alone_since)
@@ -390,6 +397,27 @@ class Rounds:
         elif self._completer.due_in_s() == 0:  # the next poll may be due already
             self._completer.flush(session)
         return 0.0
+
+    def _expect_handoff(self, claims: list[ClaimedJob], round_s: float) -> None:
+        """Keep the connection free for the outcomes of short jobs with serial keys.
+
+        If the queue has no other job, a further claim would be empty. The ack would have to wait
+        for its reply, and so would the key's next job.
+        """
+        wait_s = min(_HANDOFF_ROUNDS * round_s, _MAX_HANDOFF_S)
+        self._handoff_until = 0.0
+        if self._in_flight.finishes_within(wait_s):
+            self._handoff_queues = {c.job.queue for c in claims if c.job.serial_key is not None}
+            self._handoff_until = time.monotonic() + wait_s
+
+    def _handoff_in_s(self, due: Sequence[Claimer]) -> float:
+        """Return how much longer the claims of these queues should wait for an outcome."""
+        if self._completer.has_pending() or any(
+            each.has_backlog or each.stopped_by or each.queue not in self._handoff_queues
+            for each in due
+        ):
+            return 0.0
+        return max(0.0, self._handoff_until - time.monotonic())
 
     def _is_idle(self, waiting_since: float) -> bool:
         claims = self._in_flight.claims()
@@ -461,4 +489,6 @@ class Rounds:
             waited_s = 0.0 if session.calls.SINGLE_WRITER else reply.took_s
             claims = self._claimers.jobs(reply)
             self._in_flight.add(claims, waited_s)
+            is_short = reply.jobs < sum(n for n, _ in reply.wanted.values())
+            self._expect_handoff(claims, waited_s if is_short else 0.0)
             self._on_claimed(claims)

@@ -240,6 +240,10 @@ class InFlight:
             return 0.0
         return self._concurrency * seconds / max(self._average_run_s, 1e-6)
 
+    def finishes_within(self, seconds: float) -> bool:
+        """True if recent jobs have taken less than this on average."""
+        return self._average_run_s is not None and self._average_run_s < seconds
+
     def free_handlers(self) -> int:
         """Return the number of handlers that no claimed job is waiting for."""
         return max(0, self._concurrency - len(self._running) - len(self._prefetched))

@@ -37,6 +37,7 @@ class Settings(Protocol):
     handlers: dict[str, Handler | HandlerLookup]
     concurrency: int
     prefetch: int
+    _claim_call: str
     heartbeat: bool
     poll_s: float
     drain_s: float | None

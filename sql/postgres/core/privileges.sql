@@ -137,6 +137,7 @@ COMMENT ON FUNCTION alkstore.grant_worker(text) IS
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `set_progress`, `set_result`, `get_status`, `get_child_results`, `outbox_claim`, `outbox_claim_with_capacity`,
+`claim_with_key_prefetch`, `outbox_claim_with_key_prefetch`,
 `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
 `last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_in_tasks`, `check_out`, `version` and the views
 `limits`, `limit_usage`, `shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call

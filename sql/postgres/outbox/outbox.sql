@@ -1,5 +1,5 @@
--- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_get_job, outbox_cancel and
--- outbox_sweep_expired.
+-- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
+-- outbox_cancel and outbox_sweep_expired.
 --
 -- Changes: the same tables as the queue call of the same name (see the queue directory).
 -- Locks: the same as that call.
@@ -102,6 +102,26 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_capacity(''webhooks'', ''worker-1'', 10, 2);';
+
+CREATE OR REPLACE FUNCTION alkstore.outbox_claim_with_key_prefetch(
+  outbox text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL, idle boolean DEFAULT NULL,
+  instance text DEFAULT NULL, request bigint DEFAULT NULL)
+RETURNS SETOF alkstore.claim_result
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+  PERFORM set_config('alkstore._prefetch_keys', 'on', true);
+  RETURN QUERY SELECT * FROM alkstore.outbox_claim_with_capacity(outbox, worker_id, n, capacity, idle, instance, request);
+  PERFORM set_config('alkstore._prefetch_keys', '', true);
+END $$;
+COMMENT ON FUNCTION alkstore.outbox_claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
+'Claims messages of `outbox` as `claim_with_key_prefetch` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance`
+and `request` have the same meaning.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_key_prefetch(''webhooks'', ''worker-1'', 10, 2);';
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_get_job(outbox text, job_id bigint) RETURNS SETOF alkstore.jobs
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp

@@ -55,6 +55,8 @@ DECLARE
   moved bigint;
   can_all_start boolean;
   parents bigint[];
+  keys_may_wait boolean := current_setting('alkstore._prefetch_keys', true) IS NOT DISTINCT FROM 'on';  -- claim_with_key_prefetch.sql
+  can_all_wait boolean;
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
@@ -67,10 +69,10 @@ BEGIN
       WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
       ORDER BY f.turn, f.job_id
       LIMIT 1))),
-    array_agg(l.id) FILTER (WHERE l.gated)
-  INTO free, keyed, can_all_start, parents
+    array_agg(l.id) FILTER (WHERE l.gated), keys_may_wait AND min(l.max_attempts) > 1
+  INTO free, keyed, can_all_start, parents, can_all_wait
   FROM (
-    SELECT j.id, j.serial_key, j.gated, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+    SELECT j.id, j.serial_key, j.gated, j.max_attempts, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
       (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
     FROM alkstore._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
@@ -152,7 +154,7 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  IF NOT can_all_start OR cardinality(picked) > capacity THEN
+  IF NOT can_all_start OR cardinality(picked) > capacity AND NOT can_all_wait THEN
     -- The batch ends before the first job that does not fit. A job that must run alone fits only in first place, and then the batch
     -- ends after it.
     SELECT
@@ -171,7 +173,8 @@ BEGIN
         FROM (
           SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
             (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
-            j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
+            (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts > 1 AS may_wait,
+            j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
           FROM alkstore._job j WHERE j.id = ANY (picked)) p) f
       WINDOW line AS (ORDER BY f.position)) c;
   END IF;

@@ -180,6 +180,7 @@ DROP VIEW IF EXISTS main.alkstore_child_results;
 DROP VIEW IF EXISTS main.alkstore_claim;
 DROP VIEW IF EXISTS main.alkstore_claim_stop;
 DROP VIEW IF EXISTS main.alkstore_claim_with_capacity;
+DROP VIEW IF EXISTS main.alkstore_claim_with_key_prefetch;
 DROP VIEW IF EXISTS main.alkstore_claimed;
 DROP VIEW IF EXISTS main.alkstore_claimed_brief;
 DROP VIEW IF EXISTS main.alkstore_claimed_json;

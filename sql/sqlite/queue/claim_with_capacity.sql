@@ -34,10 +34,10 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request)
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
-    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), NEW.instance, NEW.request);
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 0, NEW.instance, NEW.request);
 END;
 
 -- Result table: why the most recent claim with a capacity ended early. It is empty if that claim did not.
@@ -68,25 +68,25 @@ END;
 
 -- The first trigger claims from a queue that has no limits and is not a tenant's, and the second passes on the claims of all others.
 -- A claim that names its instance and request goes through the third, which calls this view again without them.
-CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
-    NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+    NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, (
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
     SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
@@ -95,19 +95,19 @@ END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
 BEGIN
-  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 
 -- No job of a limited queue may wait for a handler, so the capacity lowers n there, like the limits themselves. `shared` is what the
 -- shared limit leaves of n, or NULL without one. A claim that it holds back does not copy the limits of a prefix.
-CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
@@ -123,12 +123,12 @@ BEGIN
     END,
     coalesce(
       (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
-    NEW.shared, NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+    NEW.shared, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
 -- Claims unless the request has a receipt or a later one has, and leaves a receipt (find_claims.sql).
-CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
 BEGIN
@@ -138,26 +138,27 @@ BEGIN
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
   SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_delete_receipt(id)
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 
--- The claimable jobs. `alone` and `must_start` say what a job needs from the worker that claims it. A query adds the claim order.
-CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, must_start) AS
+-- The claimable jobs. The last three columns say what a job needs from the worker that claims it. A query adds the claim order.
+CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
 SELECT
   id, queue, priority, run_at, due_at, expires_at,
   (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
-  max_attempts = 1 OR (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+  max_attempts = 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 
 -- Takes up to n jobs, or up to `allowed` on a limited queue, and stops before the first that does not fit. Numbering the jobs is slow,
 -- so it is done only if a cheaper search has found one that may not fit. claim.sql explains the conditions on due_at and expires_at.
-CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
@@ -175,7 +176,7 @@ BEGIN
           AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
       OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
         SELECT 1 FROM (
-          SELECT must_start FROM __alkstore_claimable
+          SELECT CASE WHEN has_one_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
           WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
           ORDER BY priority DESC, run_at, id
           LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
@@ -183,7 +184,9 @@ BEGIN
     THEN (
       SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
       FROM (
-        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone, must_start FROM __alkstore_claimable
+        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone,
+          has_one_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
+        FROM __alkstore_claimable
         WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
         ORDER BY priority DESC, run_at, id
         LIMIT coalesce(NEW.allowed, NEW.n))

@@ -173,7 +173,9 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     message = call("outbox_enqueue", "every box", payload)
     ((job_id, box, *_),) = call("outbox_claim", "every box", "worker")
     assert (job_id, box) == (message, "__alkstore_outbox_every box")
+    assert call("claim_with_key_prefetch", queue, "worker", 0) == []
     assert call("outbox_claim_with_capacity", "every box", "worker") == []
+    assert call("outbox_claim_with_key_prefetch", "every box", "worker") == []
     assert call("outbox_get_job", "every box", message)[0][2] == "processing"
     assert call("ack", box, message, 1) is True
     assert call("outbox_cancel", "every box", message) is False

@@ -67,6 +67,12 @@ def register(commands: Subparsers) -> None:
     command.set_defaults(usage_hint=WORKER_COMMANDS)
     add_queue(command)
     command.add_argument(
+        "--prefetch-keys",
+        action="store_true",
+        help="prefetch jobs with serial keys too, which speeds up short jobs with many keys; a "
+        "crash then blocks more keys until their visibility timeout",
+    )
+    parser.add_argument(
         "--tenants",
         action="store_true",
         help="also run the jobs of all tenants of QUEUE, which take turns",
@@ -145,6 +151,7 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
             tenants=options.tenants,
+            prefetch_keys=options.prefetch_keys,
         )
         stop_on_signals(worker.stop, exits=True)
         if is_interactive():

@@ -84,6 +84,18 @@ def test_lost_replies_cost_a_tenant_no_attempt_and_no_slot(near, far, proxy):
     assert sorted((job.id, job.counted_attempt) for job in ran) == [(id, 1) for id in jobs]
 
 
+def test_a_lost_reply_blocks_no_prefetched_key(near, far, proxy, monkeypatch):
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    queue = near.queue("q")
+    jobs = [queue.enqueue("marked", serial_key=key) for key in "abc"]
+    lost, ran = proxy.cut_reply(b"marked"), []
+    with running(far, {"q": ran.append}, prefetch_keys=True):
+        until(lambda: is_gone(queue, *jobs))
+    assert lost.caught.is_set()
+    assert sorted((job.id, job.counted_attempt) for job in ran) == [(id, 1) for id in jobs]
+    assert all(job.attempt > 1 for job in ran)
+
+
 def test_the_claims_of_another_process_with_the_same_worker_id_are_left_alone(near, far, proxy):
     queue = near.queue("q")
     _, job_id = queue.enqueue_batch(["theirs", "marked"])

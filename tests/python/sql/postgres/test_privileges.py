@@ -156,8 +156,10 @@ WORK = """
     SELECT alkstore.outbox_enqueue('o', '1'), alkstore.outbox_enqueue('o', '2');
     SELECT * FROM alkstore.outbox_claim('o', 'w');
     SELECT * FROM alkstore.outbox_claim_with_capacity('o', 'w');
+    SELECT * FROM alkstore.outbox_claim_with_key_prefetch('o', 'w');
     SELECT alkstore.enqueue_batch('many', '[1, 2]'), alkstore.enqueue_batch('many', '[3, 4]', max_attempts => 1);
     SELECT * FROM alkstore.claim_with_capacity('many', 'w', 4, 3, instance => 'i', request => 1);
+    SELECT * FROM alkstore.claim_with_key_prefetch('many', 'w', 4, 3, instance => 'i', request => 1);
     SELECT s.* FROM alkstore.find_claims('many', 'i', 1) c,
         alkstore.settle_batch('many', ARRAY[c.job_id, c.job_id], '{1, 0}', '{ack, release}') s;
     SELECT * FROM alkstore.find_claims('many', 'i', 2);

@@ -221,6 +221,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
         "get_parent",
         "claim_with_capacity",
+        "claim_with_key_prefetch",
         "find_claims",
         "queue_settings",
         "shared_limits",
@@ -229,6 +230,7 @@ GAINED_BY_HAND = {
     },
     "FUNCTION alkstore.outbox_claim": {
         "outbox_claim_with_capacity",
+        "outbox_claim_with_key_prefetch",
         "find_claims",
         "queue_settings",
         "shared_limits",
@@ -377,6 +379,7 @@ def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], obj
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
     worker = CLAIM_CALLS | {
         "outbox_claim_with_capacity",
+        "outbox_claim_with_key_prefetch",
         "settle_batch",
         "get_history",
         "is_notice",

@@ -59,9 +59,11 @@ SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_ba
   '[privileges] a producer can enqueue, replace a job, add children, publish and notify, and nothing else');
 SELECT is(
   pg_temp.calls('worker'),
-  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_in_tasks,check_out,claim,claim_with_capacity,fail,find_claims,get_batch,get_child_results,
+  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_in_tasks,check_out,claim,claim_with_capacity,claim_with_key_prefetch,
+    fail,find_claims,get_batch,get_child_results,
     get_history,get_job,get_parent,get_status,
-    heartbeat,is_notice,last_offset,mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
+    heartbeat,is_notice,last_offset,mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_claim_with_key_prefetch,
+    outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
     renew_lock,retry,save_offset,set_progress,set_result,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
   '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
 SELECT is(

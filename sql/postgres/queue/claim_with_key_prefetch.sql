@@ -1,0 +1,33 @@
+-- claim_with_key_prefetch is a claim_with_capacity in which jobs with a serial_key may exceed the capacity.
+--
+-- Changes: the same tables as claim_with_capacity.
+-- Locks: the same as claim_with_capacity.
+--
+-- Only _choose (choose.sql) needs to know the difference. It reads a setting, so that other claims pay for no further argument. The
+-- rollback after an error resets the setting. A SET clause would do that too, but only a superuser could install it.
+
+CREATE OR REPLACE FUNCTION alkstore.claim_with_key_prefetch(
+  queue text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL, idle boolean DEFAULT NULL,
+  instance text DEFAULT NULL, request bigint DEFAULT NULL)
+RETURNS SETOF alkstore.claim_result
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+  PERFORM set_config('alkstore._prefetch_keys', 'on', true);
+  RETURN QUERY SELECT * FROM alkstore.claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request);
+  PERFORM set_config('alkstore._prefetch_keys', '', true);
+END $$;
+COMMENT ON FUNCTION alkstore.claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
+'Claims jobs like `claim_with_capacity`, but jobs with a `serial_key` may exceed the capacity. The call still returns
+at most one job for each key. If the worker crashes, all those keys are blocked until the leases expire.
+
+- `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
+- `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
+  claimed only among the first `capacity` jobs. Default: `n`.
+
+Returns `claim_result` rows, as `claim_with_capacity` does.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT job_id, attempt, payload, stopped_by FROM alkstore.claim_with_key_prefetch(''emails'', ''worker-1'', 100, 10);';

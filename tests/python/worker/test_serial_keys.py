@@ -1,0 +1,96 @@
+"""How a worker moves on to a key's next job, and its option `prefetch_keys`."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from math import inf
+
+import pytest
+
+from alkstore import InvalidOption, Retry, Worker
+from alkstore.worker import completer, dispatcher, in_flight
+from alkstore.worker.in_flight import InFlight
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import LONG_S, Calls, is_gone, record, running
+
+
+@pytest.fixture
+def always_prefetch(monkeypatch):
+    monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
+    monkeypatch.setattr(in_flight, "_STALE_AFTER_S", inf)
+
+
+def test_the_ack_of_a_long_job_claims_the_next_job_of_its_key(store, gate, monkeypatch):
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
+    queue, calls = store.queue("q"), Calls(store, monkeypatch)
+    jobs = queue.enqueue_batch([1, 2], serial_key="k")
+    with running(store, {"q": gate}, concurrency=4, poll_s=LONG_S):
+        until(lambda: gate.begun and calls.number["poll"])
+        gate.open()
+        until(lambda: is_gone(queue, *jobs))
+    assert calls.number["acked with a claim"] == 2
+
+
+def test_no_empty_claim_delays_the_ack_of_a_short_job(store, engine, monkeypatch):
+    if engine == "sqlite":
+        pytest.skip("SQLite has no round trips")
+    monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
+    monkeypatch.setattr(dispatcher, "_HANDOFF_ROUNDS", inf)
+    monkeypatch.setattr(dispatcher, "_MAX_HANDOFF_S", LONG_S)
+    queue, calls, rounds = store.queue("q"), Calls(store, monkeypatch), []
+    jobs = queue.enqueue_batch(range(6), serial_key="k")
+
+    def handle(job):
+        record(queue, job.id)  # gives the dispatcher the time for another claim
+        rounds.append(calls.number["round"] - calls.number["acked with a claim"])
+
+    with running(store, {"q": handle}, concurrency=4):
+        until(lambda: is_gone(queue, *jobs))
+    assert len(set(rounds[1:])) == 1  # the first job shows that the jobs are short
+
+
+@pytest.mark.parametrize("source", ["queue", "tenant", "outbox"])
+def test_prefetched_keys_are_released_at_shutdown(store, gate, always_prefetch, source):
+    served = store.outbox("q") if source == "outbox" else store.queue("q")
+    queue = served.tenant("acme") if source == "tenant" else served
+    first, *prefetched, blocked = [queue.enqueue(1, serial_key=key) for key in "abcb"]
+    with running(store, {served: gate}, prefetch_keys=True, tenants=True) as worker:
+        until(lambda: gate.begun and all(record(queue, id).attempts for id in prefetched))
+        worker.stop.set()
+        until(lambda: all(record(queue, id).released for id in prefetched))
+        gate.open()
+    assert gate.begun == [first]
+    assert record(queue, blocked).attempts == 0
+
+
+@pytest.mark.parametrize("reason", ["default", "one attempt", "limit"])
+def test_keys_that_must_not_wait_are_not_prefetched(store, gate, always_prefetch, reason):
+    queue = store.queue("q", max_attempts=1 if reason == "one attempt" else 3)
+    if reason == "limit":
+        queue.set_limit(concurrency=5)
+    _, second = [queue.enqueue(1, serial_key=key) for key in "ab"]
+    with running(store, {"q": gate}, **({} if reason == "default" else {"prefetch_keys": True})):
+        until(lambda: gate.begun)
+        assert record(queue, second).attempts == 0
+        gate.open()
+        until(lambda: is_gone(queue, second))
+
+
+def test_prefetched_keys_stay_in_order_with_two_workers_and_retries(store):
+    queue, done = store.queue("q"), defaultdict(list)
+    jobs = {str(key): queue.enqueue_batch(range(5), serial_key=str(key)) for key in range(20)}
+
+    def handle(job):
+        if job.payload == 2 and job.counted_attempt == 1:
+            raise Retry("again", delay_s=0)
+        done[job.serial_key].append(job.id)
+
+    options = {"concurrency": 2, "prefetch_keys": True, "poll_s": 0.1}
+    with running(store, {"q": handle}, **options), running(store, {"q": handle}, **options):
+        until(lambda: is_gone(queue, *(ids[-1] for ids in jobs.values())))
+    assert done == jobs
+
+
+def test_prefetch_keys_needs_prefetching(store):
+    with pytest.raises(InvalidOption, match="prefetch_keys conflicts with prefetch=0"):
+        Worker(store, {"q": print}, prefetch=0, prefetch_keys=True)
