@@ -24,6 +24,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
+from inspect import signature
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -49,7 +50,7 @@ class Role(NamedTuple):
 # Each worker also serves a queue of its own, which has the worker's name.
 WORKERS = {
     "twin1": Role("id-twins", {"concurrency": 6}),
-    "twin2": Role("id-twins", {"concurrency": 6, "prefetch_keys": True}),
+    "twin2": Role("id-twins", {"concurrency": 6}),
     "distant": Role("id-distant", {"concurrency": 4}),
     # After a stall, each long job briefly has two handlers. Other jobs must still find a free one.
     "coroutines": Role("id-coroutines", {"concurrency": 2 * LONG_JOBS + 20}),
@@ -149,6 +150,8 @@ def main(name: str, url: str, folder: Path) -> None:
     if name == "coroutines":
         handler = handlers.in_coroutine
         queues.append(LONG_QUEUE)
+    elif name == "twin2" and "prefetch_keys" in signature(alkstore.Worker).parameters:
+        options = options | {"prefetch_keys": True}  # earlier releases lack it
     elif name == "processes":
         handler = in_child
         options = options | {"initializer": partial(start_child, folder, name)}

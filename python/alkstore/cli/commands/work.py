@@ -67,12 +67,6 @@ def register(commands: Subparsers) -> None:
     command.set_defaults(usage_hint=WORKER_COMMANDS)
     add_queue(command)
     command.add_argument(
-        "--prefetch-keys",
-        action="store_true",
-        help="prefetch jobs with serial keys too, which speeds up short jobs with many keys; a "
-        "crash then blocks more keys until their visibility timeout",
-    )
-    parser.add_argument(
         "--tenants",
         action="store_true",
         help="also run the jobs of all tenants of QUEUE, which take turns",
@@ -116,6 +110,12 @@ def register(commands: Subparsers) -> None:
         "--worker-id",
         metavar="NAME",
         help="the name shown by `alkstore jobs` (default: host, process ID and a random suffix)",
+    )
+    command.add_argument(
+        "--prefetch-keys",
+        action="store_true",
+        help="prefetch jobs with serial keys too, which speeds up short jobs with many keys; a "
+        "crash then blocks more keys until their visibility timeout",
     )
     command.add_argument(
         "--sweep-s",
