@@ -117,7 +117,9 @@ def test_the_worker_checks_in_and_sweeps_with_sweep_s(
     queue = store.queue("q")
     expired = queue.enqueue(1, delay_s=600, expires_s=1)
     job_id = queue.enqueue(2)
-    process = start("true", "--worker-id", "host-1", "--concurrency", "3", "--sweep-s", "0.1")
+    process = start(
+        "true", "--worker-id", "host-1", "--concurrency", "3", "--sweep-s", "0.1", "--prefetch-keys"
+    )
     view = {"sqlite": "alkstore_workers", "postgres": "alkstore.workers"}[engine]
     workers = f"SELECT worker_id, queue, handlers, busy FROM {view}"
     until(lambda: [tuple(row) for row in execute(store, workers)] == [("host-1", "q", 3, 0)])

@@ -79,3 +79,10 @@ def test_the_statement_names_the_schema(roles):
             app.worker(burst=True).run()
         roles.owner.execute(statement(refused))
         app.worker(burst=True).run()
+
+
+def test_prefetch_keys_needs_the_grant_for_its_call(pg_url, roles):
+    with closing(App(roles.create("producer"))) as app:
+        app.task(lambda: None, name="report")
+        with pytest.raises(AlkstoreError, match="claim_with_key_prefetch"):
+            app.worker(prefetch_keys=True).run()

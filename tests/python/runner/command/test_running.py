@@ -30,6 +30,14 @@ def test_burst_runs_the_ready_jobs_and_logs_each_once(project):
     assert project.store.queue("emails").get_job(delayed).state == "pending"
 
 
+def test_prefetch_keys_keeps_the_order_of_a_key(project):
+    for name in ("Ada", "Bob", "Cy"):
+        project.enqueue("greet", name, queue="emails", serial_key="k")
+    worker = project.start("--burst", "--concurrency", "2", "--prefetch-keys")
+    assert worker.status() == 0
+    assert re.findall(r"hello (\w+)", worker.output) == ["Ada", "Bob", "Cy"]
+
+
 def test_burst_runs_the_parent_of_an_expired_child(project):
     clock = Clock(project.target)
     parent = project.enqueue("greet", "Ada", queue="emails")

@@ -159,6 +159,14 @@ def test_keys_retries_and_snoozes_work_in_a_worker(site, operator):
     assert [each for each in seen if each != "new"] == ["retry"] * 2 + ["snooze"] * 2 + ["plain"]
 
 
+def test_keys_are_prefetched(site, operator, monkeypatch):
+    monkeypatch.setattr("alkstore.worker.in_flight.InFlight._prefetch_target", lambda _: 100)
+    queue, states = operator.queue("prefetched"), []
+    last = [queue.enqueue(1, serial_key=key) for key in "aab"][-1]
+    site.burst({"prefetched": lambda job: states.append(queue.get_job(last))}, prefetch_keys=True)
+    assert (len(states), states[0].state) == (3, "processing")
+
+
 def test_history_notices_revives_and_sweeps_cover_a_tenant(site, operator):
     queue, notices = operator.queue("failing"), []
     queue.set_history(600)
