@@ -112,6 +112,12 @@ def register(commands: Subparsers) -> None:
         help="the name shown by `alkstore jobs` (default: host, process ID and a random suffix)",
     )
     command.add_argument(
+        "--prefetch-keys",
+        action="store_true",
+        help="prefetch jobs with serial keys too, which speeds up short jobs with many keys; a "
+        "crash then blocks more keys until their visibility timeout",
+    )
+    command.add_argument(
         "--sweep-s",
         type=duration,
         metavar="DURATION",
@@ -145,6 +151,7 @@ def _work(options: argparse.Namespace) -> Iterable[str]:
             worker_id=options.worker_id,
             sweep_s=options.sweep_s,
             tenants=options.tenants,
+            prefetch_keys=options.prefetch_keys,
         )
         stop_on_signals(worker.stop, exits=True)
         if is_interactive():
