@@ -1,0 +1,140 @@
+"""Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
+
+    python -m bench command --engine postgres    # under a minute for each engine
+
+Each worker is a real process that drains a backlog of empty tasks and logs to a file. The first
+row is the worker of `python -m bench compare`, which logs nothing. Start-up is not measured.
+On SQLite, the app uses synchronous="normal" as that worker does, and Django uses its defaults.
+"""
+
+from __future__ import annotations
+
+import subprocess
+import sys
+from contextlib import suppress
+from functools import partial
+from pathlib import Path
+from statistics import median
+from tempfile import TemporaryFile
+from typing import NamedTuple
+
+import alkstore
+from bench.comparison import installation
+from bench.harness import options, report
+from bench.harness.databases import Database, process_cpu_s, stat, temporary_databases
+from bench.harness.rounds import Figures, interleave, ratio
+
+APP = "bench.programs.command_app"
+COMMAND = f"alkstore worker {APP}:app"
+DJANGO = "bench.programs.command_django alkstore_worker"
+
+
+class Case(NamedTuple):
+    title: str
+    command: str  # what follows `python -m`
+    tasks: int
+    tenants: int = 0
+    task: str = "job"
+
+
+class Result(NamedTuple):
+    rate: float
+    worker_us: float
+    server_us: float
+
+
+BASELINE = Case("`app.worker(concurrency=10)`, no log", APP, 15_000)
+CASES = {
+    "default": Case("`alkstore worker`", COMMAND, 15_000),
+    "quiet": Case("`--log-level warning`", f"{COMMAND} --log-level warning", 15_000),
+    "threads": Case("`--concurrency 10`", f"{COMMAND} --concurrency 10", 7000),
+    "processes": Case("`--processes 1`", f"{COMMAND} --processes 1", 1500),
+    "tenants": Case("100 tenants, limits and history", COMMAND, 600, tenants=100),
+    "django": Case("`manage.py alkstore_worker`", DJANGO, 1500, task="__main__.job"),
+}
+
+
+def fill(database: Database, case: Case, jobs: int) -> None:
+    database.create("command", template="installed")
+    with alkstore.open(database.url("command"), synchronous="normal") as store:
+        queue = store.queue("default")
+        if case.tenants:
+            queue.set_history(3600)
+        queues = [queue.tenant(str(number)) for number in range(case.tenants)] or [queue]
+        for number, each in enumerate(queues):
+            share = len(range(number, jobs, len(queues)))
+            each.enqueue_batch([{"task": case.task, "args": [0.0]}] * share)
+    database.vacuum("command")
+
+
+def worker_cpu_s(pid: int) -> float:
+    """Return the CPU time of a worker and its child processes."""
+    total = process_cpu_s(Path(f"/proc/{pid}"))
+    for process in Path("/proc").glob("[0-9]*"):
+        with suppress(OSError):
+            if stat(process)[0] == pid:
+                total += process_cpu_s(process)
+    return total
+
+
+def measure(database: Database, scale: float, case: Case) -> Result:
+    tasks = max(10, int(case.tasks * scale))
+    margin = tasks // 10  # warms the worker up, and keeps it busy during the last reading
+    fill(database, case, tasks + 2 * margin)
+    environment = installation.environment() | {
+        "BENCH_URL": database.url("command"),
+        "BENCH_MARKS": f"{margin} {margin + tasks}",
+        "BENCH_TENANTS": "yes" if case.tenants else "",
+    }
+    command = [sys.executable, "-m", *case.command.split()]
+    with (
+        TemporaryFile("w+") as log,
+        subprocess.Popen(
+            command, cwd=report.ROOT, env=environment, stdout=subprocess.PIPE, stderr=log
+        ) as worker,
+    ):
+        assert worker.stdout is not None
+        readings = (
+            (float(line.split()[1]), worker_cpu_s(worker.pid), database.cpu_s())
+            for line in worker.stdout
+            if line.startswith(b"mark ")
+        )
+        try:
+            first, last = next(readings), next(readings)
+        except StopIteration:
+            log.seek(0)
+            sys.exit(f"{case.command} exited early:\n{log.read()[-2000:]}")
+        finally:
+            worker.terminate()
+    wall_s, worker_s, server_s = (end - start for start, end in zip(first, last, strict=True))
+    return Result(tasks / wall_s, worker_s / tasks * 1e6, server_s / tasks * 1e6)
+
+
+def row(case: Case, results: list[Result], baselines: list[Result]) -> list[str]:
+    rates, worker_us, server_us = zip(*results, strict=True)
+    baseline_us = [each.worker_us for each in baselines]
+    return [
+        case.title,
+        str(Figures(rates)),
+        f"{median(worker_us):.0f}",
+        ratio(worker_us, baseline_us) if all(baseline_us) else "-",
+        f"{median(server_us):.0f}" if any(server_us) else "-",
+    ]
+
+
+def main() -> None:
+    parser = options.parser(__doc__, rounds=3, engine=True)
+    parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows and the first")
+    parser.add_argument(
+        "--scale", type=options.positive(float), default=1, help="multiplies the backlog (1)"
+    )
+    args = parser.parse_args()
+    cases = [BASELINE, *(CASES[name] for name in args.only or CASES)]
+    columns = ["tasks/s", "worker CPU, µs", "to the first row", "server CPU, µs"]
+    with temporary_databases(args.engine) as databases:
+        for database in databases:
+            database.create("installed")
+            alkstore.install(database.url("installed"))
+            results = interleave(cases, partial(measure, database, args.scale), args.rounds)
+            rows = [row(case, results[case], results[BASELINE]) for case in results]
+            print(report.table([database.title, *columns], rows), end="\n\n")

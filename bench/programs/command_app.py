@@ -1,0 +1,22 @@
+"""The app of `python -m bench command`. Run as a module, it is the worker of the comparison."""
+
+import os
+
+from alkstore.tasks import App
+from bench.peers import CONCURRENCY
+from bench.programs.command_marks import count_task
+
+app = App(os.environ["BENCH_URL"], name="bench", synchronous="normal")
+
+if os.environ.get("BENCH_TENANTS"):
+    app.limit("default", concurrency=2, per_tenant=True)
+    app.limit("default", concurrency=CONCURRENCY, shared=True)
+
+
+@app.task(name="job")
+def job(at: float) -> None:
+    count_task()
+
+
+if __name__ == "__main__":
+    app.worker(concurrency=CONCURRENCY).run()
