@@ -140,8 +140,8 @@ class attempt:
     def __enter__(self) -> None:
         self._token = _current_job.set(self._job)
         self._logs_success = log.isEnabledFor(logging.INFO)
-        if self._logs_success:
-            log.info("task %s (job %d, attempt %d) started", *self._attempt())
+        if self._logs_success and log.isEnabledFor(logging.DEBUG):
+            log.debug("task %s (job %d, attempt %d) started", *self._attempt())
         self._started_at = time.monotonic()
 
     def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:

@@ -3,12 +3,15 @@
 from __future__ import annotations
 
 import logging
+from functools import cache
 
 from ..engines.retries import enable_loggers
 from ..worker.log_escapes import escape_record
 
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
 FORMAT_WITHOUT_LEVEL = "%(asctime)s %(message)s"
+
+_logger_named = cache(logging.getLogger)  # which takes a lock
 
 
 def configure_logging(level: str | None, line_format: str = _FORMAT) -> None:
@@ -21,30 +24,58 @@ def configure_logging(level: str | None, line_format: str = _FORMAT) -> None:
     if level is not None:
         logging.getLogger("alkstore").setLevel(level.upper())
     if not root.handlers:
-        handler = _stderr_handler(line_format)
+        handler = StreamHandler(line_format)
         handler.addFilter(_has_no_other_handler)
         logging.basicConfig(level=(level or "info").upper(), handlers=[handler])
 
 
 def log_to_stderr(logger: logging.Logger, level: str | None) -> None:
     """Write one logger's messages to standard error, and leave all other loggers alone."""
-    logger.addHandler(_stderr_handler(_FORMAT))
+    logger.addHandler(StreamHandler(_FORMAT))
     logger.setLevel((level or "info").upper())
     logger.propagate = logger.disabled = False
 
 
-def _stderr_handler(line_format: str) -> logging.Handler:
-    handler = logging.StreamHandler()
-    handler.setFormatter(logging.Formatter(line_format))
-    handler.addFilter(escape_record)  # for the messages of the application and its libraries
-    return handler
+class StreamHandler(logging.StreamHandler):  # type: ignore[type-arg]
+    """Writes to standard error, escapes control characters, and formats a plain line cheaply.
+
+    It keeps the name of its base, because a worker and its child processes compare their handlers
+    by class name and stream to write each line once.
+    """
+
+    def __init__(self, line_format: str) -> None:
+        super().__init__()
+        self.formatter = self._own_formatter = logging.Formatter(line_format)
+        self._line_format = line_format
+        self._date: tuple[float | None, str] = (None, "")  # the latest second, and its text
+
+    def format(self, record: logging.LogRecord) -> str:
+        formatter = self._own_formatter
+        has_traceback = record.exc_info or record.exc_text or record.stack_info
+        if (
+            has_traceback
+            or self.formatter is not formatter
+            or formatter.datefmt
+            or not (message := record.getMessage()).isprintable()
+        ):
+            escape_record(record)  # for the messages of the application and its libraries
+            return super().format(record)
+        second, date = self._date
+        if second != record.created // 1:
+            date = formatter.formatTime(record, formatter.default_time_format)
+            self._date = record.created // 1, date
+        if formatter.default_msec_format:
+            date = formatter.default_msec_format % (date, record.msecs)
+        record.asctime, record.message = date, message
+        return self._line_format % record.__dict__
 
 
 def _has_no_other_handler(record: logging.LogRecord) -> bool:
     """Return False for a record that a handler below the root logger has already written."""
-    logger = logging.getLogger(record.name)
+    logger = _logger_named(record.name)
     while logger.parent is not None:
-        if any(not isinstance(handler, logging.NullHandler) for handler in logger.handlers):
-            return False
+        for handler in logger.handlers:
+            if not isinstance(handler, logging.NullHandler):
+                return False
         logger = logger.parent
     return True

@@ -151,13 +151,13 @@ def test_attempts_are_logged_and_the_traceback_is_stored(app, caplog):
     queue = app.store.queue("default")
     flaky.enqueue(1)
     queue.claim_one("test").release()
-    with caplog.at_level(logging.INFO, "alkstore.tasks"):
+    with caplog.at_level(logging.DEBUG, "alkstore.tasks"):
         app.worker(burst=True).run()
     lines = [(r.levelname, r.getMessage()) for r in caplog.records if r.name == "alkstore.tasks"]
     assert [(level, re.sub(r"\d+\.\d+ s", "T", text)) for level, text in lines] == [
-        ("INFO", "task flaky (job 1, attempt 1) started"),
+        ("DEBUG", "task flaky (job 1, attempt 1) started"),
         ("WARNING", "task flaky (job 1, attempt 1) failed with ValueError after T"),
-        ("INFO", "task flaky (job 1, attempt 2) started"),
+        ("DEBUG", "task flaky (job 1, attempt 2) started"),
         ("INFO", "task flaky (job 1, attempt 2) succeeded in T"),
     ]
     flaky.enqueue(2)
