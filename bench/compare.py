@@ -3,6 +3,7 @@
     make compare                                # 25 minutes
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
+    python -m bench compare graphile-worker --engine postgres --only throughput --only retries
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 The contestants take turns at each exercise. After three rounds, only alkstore and its close rivals
@@ -40,7 +41,10 @@ STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
 class Comparison:
     """The contestants, and what has been measured so far."""
 
-    def __init__(self, databases: list[Database], packages: set[str], size: Size) -> None:
+    def __init__(
+        self, databases: list[Database], packages: set[str], size: Size, exercises: list[Exercise]
+    ) -> None:
+        self._exercises = exercises
         self._databases = {database.engine: database for database in databases}
         self._results: dict[str, Results] = {engine: {} for engine in self._databases}
         self._metrics: dict[Exercise, set[Metric]] = defaultdict(set)
@@ -51,13 +55,13 @@ class Comparison:
         for peer in peers:
             with self._noting_errors(f"{peer.package} could not be installed"):
                 self._versions[peer.package] = installation.install(peer)
-        if "pgmq" in packages and "PostgreSQL" in self._databases:
+        if "pgmq" in packages and "PostgreSQL" in self._databases and exercises == EXERCISES:
             with self._noting_errors("The comparison in SQL failed"):
                 self._sql_section = enqueue_batch.measure(3 if size is QUICK else None)
 
         def prepare(peer: Peer) -> Contestant | None:
             with self._noting_errors(f"{peer} could not be prepared"):
-                contestant = Contestant(peer, self._databases[peer.engine], size)
+                contestant = Contestant(peer, self._databases[peer.engine], size, exercises)
                 report.progress(f"{peer} is ready")
                 return contestant
             return None
@@ -80,7 +84,7 @@ class Comparison:
     def run_round(self, number: int) -> None:
         for database in self._databases.values():
             database.checkpoint()  # so that none starts during the round
-        for exercise in EXERCISES:
+        for exercise in self._exercises:
             report.progress(f"round {number + 1}: {exercise.__name__}")
             for contestant in in_order(self._entrants(exercise, number), number):
                 peer = contestant.peer
@@ -92,7 +96,7 @@ class Comparison:
 
     def is_decided(self, number: int) -> bool:
         """True if the round with this number would measure nothing."""
-        return not any(self._entrants(exercise, number) for exercise in EXERCISES)
+        return not any(self._entrants(exercise, number) for exercise in self._exercises)
 
     def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
         if number < ROUNDS_OF_ALL:
@@ -131,16 +135,23 @@ def main() -> None:
         "--min-rounds", type=options.positive(int), default=3, help="even if time runs out (3)"
     )
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
+    parser.add_argument(
+        "--only",
+        action="append",
+        choices=[exercise.__name__ for exercise in EXERCISES],
+        help="run only this exercise; can be repeated",
+    )
     args = parser.parse_intermixed_args()
     if unknown := sorted(set(args.packages) - set(known)):
         parser.error(f"unknown package {unknown[0]!r}; choose from {', '.join(known)}")
-    complete = not (args.packages or args.engine or args.quick)
+    complete = not (args.packages or args.engine or args.quick or args.only)
+    exercises = [each for each in EXERCISES if not args.only or each.__name__ in args.only]
 
     deadline = time.monotonic() + 60 * args.minutes
     report.progress("installing and preparing the peers")
     with temporary_databases(args.engine) as databases:
         packages = {"alkstore", *(args.packages or known)}
-        comparison = Comparison(databases, packages, QUICK if args.quick else FULL)
+        comparison = Comparison(databases, packages, QUICK if args.quick else FULL, exercises)
         for rounds in count(1):
             started_at = time.monotonic()
             comparison.run_round(rounds - 1)

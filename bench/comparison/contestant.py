@@ -55,7 +55,9 @@ def wait_for(workers: list[Program], jobs: float, at_most_s: float) -> tuple[flo
 class Contestant:
     """A peer with its template databases, which are filled once and copied for each exercise."""
 
-    def __init__(self, peer: Peer, database: Database, size: Size) -> None:
+    def __init__(
+        self, peer: Peer, database: Database, size: Size, exercises: list[Exercise]
+    ) -> None:
         self.peer, self._database, self._size = peer, database, size
         self._one_job, self._backlog, self._large, self._queues, self._current = (
             f"{peer.name.replace(' ', '_')}_{name}"
@@ -68,10 +70,10 @@ class Contestant:
             program.request("enqueue_slowly", 1, 0)
         database.create(self._backlog, self._one_job)
         self._add_jobs(self._backlog, size.jobs)
-        if peer.large_backlog:
+        if peer.large_backlog and Contestant.large_backlog in exercises:
             database.create(self._large, self._one_job)
             self._add_jobs(self._large, size.large_backlog)
-        if "queues" in peer.workloads:
+        if "queues" in peer.workloads and Contestant.many_queues in exercises:
             database.create(self._queues)
             with self._program(self._queues, "queues") as program:
                 program.request("install")

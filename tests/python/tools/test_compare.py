@@ -44,7 +44,7 @@ def test_every_metric_is_measured(engine: str, tmp_path: Path) -> None:
     expected = {*metrics.RANKED, metrics.CLAIMED}
     with Server() as server:
         database = Postgres(server) if engine == "PostgreSQL" else Sqlite(tmp_path)
-        contestant = Contestant(peer, database, size)
+        contestant = Contestant(peer, database, size, EXERCISES)
         values = dict(value for exercise in EXERCISES for value in exercise(contestant))
     needs_server = {metrics.SNAPSHOT, *metrics.NETWORK}
     assert set(values) == expected - (needs_server if engine == "SQLite" else set())
