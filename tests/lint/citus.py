@@ -244,6 +244,12 @@ def query_problems(
     for select in find_nodes(tree, ast.SelectStmt):
         if is_correlated_across_servers(select, views):
             yield "a subquery on jobs refers to a table of the coordinator"
+    for update in find_nodes(tree, ast.UpdateStmt):
+        values = [t.val for t in update.targetList if isinstance(t.val, ast.A_Indirection)]
+        if update.relation.relname in MOVED and any(
+            isinstance(value.indirection[-1], ast.A_Indices) for value in values
+        ):
+            yield "a column is set to an array element, which crashes Citus; wrap it in coalesce"
     for change in changes(tree):
         for name, _ in calls(change):
             if name in functions and not functions[name].immutable:

@@ -16,6 +16,7 @@ BEGIN
 END $$;
 
 -- Implements retry, also for settle_batch, and returns true. The caller has checked the claim, locked the job and read these columns.
+-- _retry_unlocked (settle_batch.sql) makes the same change to many jobs.
 CREATE OR REPLACE FUNCTION alkstore._retry(
   queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint)
 RETURNS boolean

@@ -18,7 +18,7 @@ COMMENT ON TYPE alkstore.settled_job IS
   transaction is in the way. Send a `locked` outcome again later.';
 
 -- Locks what it takes to delete or dead-letter these jobs, if their claims are valid at `moment`.
---   locked         The IDs of the jobs for which it got every lock.
+--   locked         The IDs of the jobs for which it got every lock, in ascending order.
 --   row_ids        Their ctids, only for a settle_batch of 0.9.0 to 0.12.0 that was blocked during an upgrade.
 --   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked job.
 --   has_slot       Whether any of the jobs has a slot (admit.sql).
@@ -35,8 +35,10 @@ DECLARE
   free bigint[];
   blocked bigint[];
 BEGIN
-  -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+  -- FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
+  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket is a binary
+  -- search, so it can miss IDs that are out of order. The second scan then finds them.
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(2 * cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
     SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
@@ -45,9 +47,11 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
+        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
+      ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
-  ELSE
+  END IF;
+  IF cardinality(locked) IS DISTINCT FROM cardinality(job_ids) THEN
     SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
       array_agg(l.id) FILTER (WHERE l.tracked)
     INTO locked, row_ids, keyed, has_slot, related
@@ -55,12 +59,14 @@ BEGIN
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
+      ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
   IF related IS NOT NULL THEN
     blocked := alkstore._lock_tracked(related, fails);
     IF blocked <> '{}' THEN
-      SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+      SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
+      FROM unnest(locked, row_ids) l (id, row_id)
       WHERE l.id NOT IN (SELECT unnest(blocked));
       keyed := nullif(ARRAY(SELECT unnest(keyed) EXCEPT SELECT unnest(blocked)), '{}');
       related := nullif(ARRAY(SELECT unnest(related) EXCEPT SELECT unnest(blocked)), '{}');
@@ -81,11 +87,67 @@ BEGIN
     FOR UPDATE SKIP LOCKED) k
   WHERE k.next_id IS NULL OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
   IF cardinality(free) < cardinality(keyed) THEN
-    SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+    SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
+    FROM unnest(locked, row_ids) l (id, row_id)
     WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
     related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
   END IF;
+END $$;
+
+-- Does the work of _retry (retry.sql) for many of settle_batch's outcomes at once, and returns their positions, or NULL. It leaves
+-- these to the caller: invalid claims and delays, locked jobs, last attempts, a job's later listings, and queues with history.
+CREATE OR REPLACE FUNCTION alkstore._retry_unlocked(
+  queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], valid_at timestamptz)
+RETURNS bigint[]
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  locked record;  -- width_bucket would copy an array variable in each call, but not a field
+  dues timestamptz[];
+BEGIN
+  IF alkstore._has_settings() THEN
+    IF alkstore._history_s(queue) IS NOT NULL THEN
+      RETURN NULL;
+    END IF;
+  END IF;
+  SELECT array_agg(r.position) AS positions, array_agg(r.job_id) AS ids, array_agg(r.error) AS errors,
+    array_agg(r.delay_s) AS delays_s, array_agg(r.backoff_base_s) AS bases, array_agg(r.used) AS used
+  INTO locked
+  FROM (
+    SELECT i.position, i.job_id, i.error, i.delay_s, l.backoff_base_s, l.used
+    FROM (
+      SELECT DISTINCT ON (u.job_id) u.*
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      ORDER BY u.job_id, u.position) i,
+    LATERAL (
+      SELECT j.backoff_base_s, j.attempts - j.released AS used FROM alkstore._job j
+      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt AND j.claim_expires_at >= valid_at
+        AND j.attempts - j.released < j.max_attempts
+      FOR NO KEY UPDATE SKIP LOCKED) l
+    WHERE i.outcome = 'retry' AND coalesce(i.delay_s, 0) BETWEEN 0 AND 2147483647
+    ORDER BY i.job_id) r;
+  IF locked.ids IS NOT NULL THEN
+    errors := locked.errors;  -- unlike a field, a variable finds an element without a scan
+    delays_s := locked.delays_s;
+    FOR n IN 1..cardinality(locked.ids) LOOP
+      errors[n] := alkstore._cut(errors[n]);
+      dues[n] := moment + make_interval(secs => coalesce(delays_s[n], alkstore._backoff_s((locked.bases)[n], (locked.used)[n])));
+    END LOOP;
+    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all jobs.
+    UPDATE alkstore._job j SET
+      worker_id = NULL,
+      claimed_at = NULL,
+      claim_expires_at = NULL,
+      run_at = coalesce(dues[width_bucket(j.id, locked.ids)], moment),  -- a bare subscript here crashes Citus
+      retry_error = coalesce(errors[width_bucket(j.id, locked.ids)], j.retry_error),
+      ready = (dues[width_bucket(j.id, locked.ids)] <= moment),
+      due_at = coalesce(nullif(dues[width_bucket(j.id, locked.ids)], moment), '-infinity')
+    WHERE j.id = ANY (locked.ids);
+    queue := alkstore._wake_freed(queue);
+  END IF;
+  RETURN locked.positions;
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.settle_batch(
@@ -101,6 +163,7 @@ DECLARE
   ack_ids bigint[] := job_ids;
   ack_attempts bigint[] := attempts;
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
+  retried bigint[];
   results text[];
   ending record;
   first_id bigint;
@@ -147,11 +210,13 @@ BEGIN
         PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
       END IF;
     END IF;
-    -- A range scan is faster, as in ack_batch. The locked IDs are distinct, so the condition shows that they fill the range.
+    -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
     first_id := ending.locked[1];
     last_id := ending.locked[cardinality(ending.locked)];
-    IF last_id - first_id < cardinality(ending.locked) AND first_id <= ALL (ending.locked) AND last_id >= ALL (ending.locked) THEN
+    IF last_id - first_id < cardinality(ending.locked) THEN
       DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
+    ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
+      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
     ELSE
       DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
     END IF;
@@ -165,6 +230,17 @@ BEGIN
     END IF;
     IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
       queue := CASE WHEN ending.has_slot THEN alkstore._wake_freed(queue) ELSE alkstore._wake(queue) END;
+    END IF;
+  END IF;
+
+  IF cardinality(others) > 2 THEN  -- the loop is faster for fewer
+    IF 'retry' = ANY (outcomes) THEN
+      retried := alkstore._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+      IF cardinality(retried) = cardinality(others) THEN
+        others := '{}';
+      ELSIF retried IS NOT NULL THEN
+        others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
+      END IF;
     END IF;
   END IF;
 

@@ -211,3 +211,9 @@ def test_reads_writes_and_locks_on_the_coordinator_need_no_pin():
     DELETE FROM alkstore._job;
     PERFORM FROM alkstore._schedule FOR UPDATE;"""
     assert complaints(body, "f") == []
+
+
+def test_a_column_must_not_be_set_to_a_bare_array_element() -> None:
+    [complaint] = complaints("UPDATE alkstore._job j SET priority = ids[j.id];")
+    assert "crashes Citus" in complaint
+    assert complaints("UPDATE alkstore._job j SET priority = coalesce(ids[j.id], 0);") == []

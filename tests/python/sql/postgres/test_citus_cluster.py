@@ -22,6 +22,7 @@ from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
 from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
 from tests.python.helpers.roles import KINDS
+from tests.python.helpers.settling import compare_with_single_outcomes
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running, until_heartbeat
 
@@ -94,6 +95,11 @@ def test_a_locked_row_delays_only_its_own_job(site, operator, gate, call):
             job_ids = quick.enqueue_batch(range(20))
             until(lambda: is_gone(quick, *job_ids) and is_gone(other, other_id))
     assert (sorted(gate.begun), len(done)) == ([locked_id, other_id], 20)
+
+
+def test_a_batch_has_the_effect_of_its_single_outcomes(cluster):
+    with cluster.installed() as site:
+        compare_with_single_outcomes(site.owner, site.schema, range(8))
 
 
 def test_an_erased_tenant_is_in_no_table(cluster):

@@ -23,20 +23,24 @@ RECEIPTS = """
 
 
 def one_request(session: Session, request: int) -> dict[str, int]:
-    """Claim ten jobs, find them and settle them. Return the pages of each call."""
+    """Claim 16 jobs, find them and settle them. Return the pages of each call."""
     pages = {
-        "claim": session.pages(REQUEST.format(n=10, capacity=2, id=request)),
+        "claim": session.pages(REQUEST.format(n=16, capacity=2, id=request)),
         "find": session.pages(FIND.format(id=request)),
     }
     ids = [job[0] for job in session.run(FIND.format(id=request))]
-    assert len(ids) == 10
+    assert len(ids) == 16
     outcomes = ["ack", "retry", "fail", "heartbeat", "heartbeat"]
     return pages | {
         "consecutive acks": session.pages(ACK.format(ids=ids[:3], attempts=[1] * 3)),
         "scattered acks": session.pages(ACK.format(ids=[ids[5], ids[3]], attempts=[1] * 2)),
         "rejected acks": session.pages(ACK.format(ids=ids[:3], attempts=[1] * 3)),
         "other outcomes": session.pages(
-            SETTLE.format(ids=[ids[4], *ids[6:]], attempts=[1] * 5, outcomes=outcomes)
+            SETTLE.format(ids=[ids[4], *ids[6:10]], attempts=[1] * 5, outcomes=outcomes)
+        ),
+        "acks with gaps": session.pages(ACK.format(ids=ids[10::2], attempts=[1] * 3)),
+        "retries": session.pages(
+            SETTLE.format(ids=ids[11::2], attempts=[1] * 3, outcomes=["retry"] * 3)
         ),
         "find a lost request": session.pages(FIND.format(id=request + 1)),
     }
