@@ -33,7 +33,8 @@ BEGIN
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
-    UPDATE alkstore._status s SET job_id = replacements[array_position(taken, s.job_id)]
+    -- The coalesce is for Citus, which crashes on a bare subscript here.
+    UPDATE alkstore._status s SET job_id = coalesce(replacements[array_position(taken, s.job_id)], s.job_id)
     WHERE s.job_id = ANY (taken) AND s.state IS NULL
       AND (s.queue, s.created_at) = (SELECT j.queue, j.created_at FROM alkstore._job j WHERE j.id = s.job_id AND j.tracked);
   END IF;

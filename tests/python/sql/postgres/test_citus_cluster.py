@@ -102,6 +102,15 @@ def test_a_batch_has_the_effect_of_its_single_outcomes(cluster):
         compare_with_single_outcomes(site.owner, site.schema, range(8))
 
 
+def test_a_job_with_the_id_of_a_dead_job_can_be_dead_lettered(cluster):
+    with cluster.installed() as site:
+        for _ in range(2):
+            site.sql("SELECT setval('alkstore._job_id_seq', 1, false)")
+            assert site.sql("SELECT alkstore.enqueue('q', '1')") == [(1,)]
+            site.sql("SELECT alkstore.fail('q', job_id, attempt) FROM alkstore.claim('q', 'w')")
+        assert site.sql("SELECT count(*) FROM alkstore._dead_job") == [(2,)]
+
+
 def test_an_erased_tenant_is_in_no_table(cluster):
     with cluster.installed() as site, site.open("operator") as store:
         erasure.populate(store, "acme", "acme's secret")

@@ -44,6 +44,10 @@ CASES = {
     "settle_batch": ([JOBS, CLAIM], ACCEPTED.format("'{101, 102}', '{1, 1}'")),
     "settle_batch with a gap": ([JOBS, CLAIM], ACCEPTED.format("'{101, 103}', '{1, 1}'")),
     "settle_batch of a serial job": ([SERIAL, CLAIM], ACCEPTED.format("'{101}', '{1}'")),
+    "settle_batch of retries": (
+        [JOBS, CLAIM],
+        ACCEPTED.format("'{101, 102, 103}', '{1, 1, 1}', '{retry, retry, retry}'"),
+    ),
     "settle_batch of a retry": ([JOBS, CLAIM], ACCEPTED.format("'{101}', '{1}', '{retry}'")),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
