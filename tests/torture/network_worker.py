@@ -24,6 +24,7 @@ import time
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import partial
+from inspect import signature
 from pathlib import Path
 from typing import Any, NamedTuple
 
@@ -149,6 +150,8 @@ def main(name: str, url: str, folder: Path) -> None:
     if name == "coroutines":
         handler = handlers.in_coroutine
         queues.append(LONG_QUEUE)
+    elif name == "twin2" and "prefetch_keys" in signature(alkstore.Worker).parameters:
+        options = options | {"prefetch_keys": True}  # earlier releases lack it
     elif name == "processes":
         handler = in_child
         options = options | {"initializer": partial(start_child, folder, name)}
