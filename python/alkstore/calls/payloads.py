@@ -77,7 +77,7 @@ def with_payload_checks(call: Call[T], text: str, limit: Callable[[], Call[int]]
     """
     if len(text) <= _ENGINE_DEPTH:  # too short to be too large or too deep
         return call
-    return _with_checks(call, [text], limit)
+    return with_checks(call, [text], limit)
 
 
 def with_explanation(call: Call[T], texts: Sequence[str]) -> Call[T]:
@@ -95,7 +95,7 @@ def _explain_errors(call: Call[T], texts: Sequence[str]) -> Script[T]:
     return result
 
 
-def _with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
+def with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
     def script() -> Script[T]:
         if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
             _check_size(size, (yield limit()))
@@ -120,9 +120,9 @@ def with_batch_checks(
     if 4 * (len(longest) + 1) * len(texts) <= STATEMENT_LIMIT:
         if len(longest) <= DEFAULT_LIMIT // 4:
             return with_explanation(describe(), texts)
-        return _with_checks(describe(), texts, limit)
+        return with_checks(describe(), texts, limit)
     check_batch_size(sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts))
-    return _with_checks(describe(), texts, limit)
+    return with_checks(describe(), texts, limit)
 
 
 def check_batch_size(total: int) -> None:

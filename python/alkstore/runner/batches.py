@@ -177,7 +177,7 @@ class Tree:
             # Workers before 0.14.0 look for a parent only in these queues and the one named here.
             is_found = queue in (None, task.queue) or queue in task._definition.app_queues
             text = payload_text(payload if is_found else payload | {"parent_queue": queue})
-            jobs.append(arguments[task] | {"payload": text})
+            jobs.append((arguments[task], text))
         return enqueue_tree(store._calls, jobs, self._parents)
 
 

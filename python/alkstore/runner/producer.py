@@ -293,7 +293,9 @@ class Producer:
         if all(each is changes[0] for each in changes):
             return self._overridden(changes[0]), payloads, []
         task = self if tx is None else self._using({"tx": tx})
-        return task, payloads, [task._overridden(each) for each in changes]
+        distinct = {id(each): each for each in changes}  # the calls of one using() share theirs
+        copies = {key: task._overridden(each) for key, each in distinct.items()}
+        return task, payloads, [copies[id(each)] for each in changes]
 
     def _overridden(self, changes: Mapping[str, Any]) -> Self:
         task = self._using(changes)
@@ -306,8 +308,9 @@ class Producer:
         if not tasks:
             queue = self._find_queue(store, self.queue)
             return queue.enqueue_batch(payloads, **check_expiry(self._options))
+        arguments = {task: task._job_arguments(store) for task in dict.fromkeys(tasks)}
         jobs = [
-            task._job_arguments(store) | {"payload": payload_text(payload)}
+            (arguments[task], payload_text(payload))
             for payload, task in zip(payloads, tasks, strict=True)
         ]
         call = enqueue_each(store._calls, jobs).within(self._options.get("tx"))

@@ -318,7 +318,7 @@ class Task(Producer, Generic[P, R, JobId]):
         `tx`, the whole batch is enqueued in that transaction.
 
         Returns:
-            The job IDs, in the order of the calls.
+            The job IDs, in the order of the calls. They ascend within each queue and tenant.
 
         Raises:
             InvalidPayload: A call did not come from this task's `prepare()`, or the batch is too

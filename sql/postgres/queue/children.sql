@@ -128,11 +128,15 @@ BEGIN
     END IF;
     DELETE FROM alkstore._child c WHERE c.job_id = ANY (adopted);  -- see _forget_children
   END IF;
-  INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
-  SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
-  ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
+  -- The locks on the children keep other calls from adding their rows, so only a repeated child needs ON CONFLICT, which is slower.
   new_ids := ids;
-  IF repeated IS NOT NULL THEN
+  IF repeated IS NULL THEN
+    INSERT INTO alkstore._child (job_id, parent_id, watched, queue, outcome)
+    SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id);
+  ELSE
+    INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
+    SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
+    ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
     new_ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(repeated));
   END IF;
   IF new_ids <> '{}' THEN

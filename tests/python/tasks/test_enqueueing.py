@@ -137,7 +137,7 @@ def test_an_oversized_batch_is_refused_before_it_is_read_to_the_end(engine_app, 
         task.enqueue_batch(calls)
     assert len(list(calls)) > 50
     with pytest.raises(InvalidPayload, match="smaller batches"):  # the options count too
-        task.enqueue_batch(task.using(serial_key="k" * 255).prepare(n) for n in range(4))
+        task.enqueue_batch(task.using(serial_key=str(n) * 255).prepare(n) for n in range(4))
 
 
 @pytest.mark.parametrize(

@@ -68,6 +68,7 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     ) == [
         "alkstore.runner.attempts",
         "alkstore.runner.batches",
+        "alkstore.runner.bulk",
         "alkstore.runner.calendars",
         "alkstore.runner.continuation",
         "alkstore.runner.cron_syntax",
