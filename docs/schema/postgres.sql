@@ -643,7 +643,8 @@ BEGIN
   IF cardinality(taken) > 0 THEN
     PERFORM alkstore._advance_job_ids();
     replacements := ARRAY(SELECT nextval('alkstore._job_id_seq'::regclass) FROM unnest(taken));
-    UPDATE alkstore._status s SET job_id = replacements[array_position(taken, s.job_id)]
+    -- The coalesce is for Citus, which crashes on a bare subscript here.
+    UPDATE alkstore._status s SET job_id = coalesce(replacements[array_position(taken, s.job_id)], s.job_id)
     WHERE s.job_id = ANY (taken) AND s.state IS NULL
       AND (s.queue, s.created_at) = (SELECT j.queue, j.created_at FROM alkstore._job j WHERE j.id = s.job_id AND j.tracked);
   END IF;
@@ -1148,6 +1149,8 @@ DECLARE
   moved bigint;
   can_all_start boolean;
   parents bigint[];
+  keys_may_wait boolean := current_setting('alkstore._prefetch_keys', true) IS NOT DISTINCT FROM 'on';  -- claim_with_key_prefetch.sql
+  can_all_wait boolean;
 BEGIN
   picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
@@ -1160,10 +1163,10 @@ BEGIN
       WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
       ORDER BY f.turn, f.job_id
       LIMIT 1))),
-    array_agg(l.id) FILTER (WHERE l.gated)
-  INTO free, keyed, can_all_start, parents
+    array_agg(l.id) FILTER (WHERE l.gated), keys_may_wait AND min(l.max_attempts) > 1
+  INTO free, keyed, can_all_start, parents, can_all_wait
   FROM (
-    SELECT j.id, j.serial_key, j.gated, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+    SELECT j.id, j.serial_key, j.gated, j.max_attempts, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
       (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
     FROM alkstore._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
@@ -1245,7 +1248,7 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  IF NOT can_all_start OR cardinality(picked) > capacity THEN
+  IF NOT can_all_start OR cardinality(picked) > capacity AND NOT can_all_wait THEN
     -- The batch ends before the first job that does not fit. A job that must run alone fits only in first place, and then the batch
     -- ends after it.
     SELECT
@@ -1264,7 +1267,8 @@ BEGIN
         FROM (
           SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
             (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
-            j.serial_key IS NULL AND j.max_attempts > 1 AS may_wait, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
+            (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts > 1 AS may_wait,
+            j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
           FROM alkstore._job j WHERE j.id = ANY (picked)) p) f
       WINDOW line AS (ORDER BY f.position)) c;
   END IF;
@@ -2366,8 +2370,10 @@ DECLARE
   free bigint[];
   blocked bigint[];
 BEGIN
-  -- ack_batch explains the two scans. FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(cardinality(job_ids), 1000)
+  -- FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
+  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket is a binary
+  -- search, so it can miss IDs that are out of order. The second scan then finds them.
+  IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(2 * cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
     SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
@@ -2376,9 +2382,11 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = ANY (job_ids))
+        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
+      ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
-  ELSE
+  END IF;
+  IF cardinality(locked) IS DISTINCT FROM cardinality(job_ids) THEN
     SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
       array_agg(l.id) FILTER (WHERE l.tracked)
     INTO locked, row_ids, keyed, has_slot, related
@@ -2386,12 +2394,14 @@ BEGIN
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
+      ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
   IF related IS NOT NULL THEN
     blocked := alkstore._lock_tracked(related, fails);
     IF blocked <> '{}' THEN
-      SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+      SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
+      FROM unnest(locked, row_ids) l (id, row_id)
       WHERE l.id NOT IN (SELECT unnest(blocked));
       keyed := nullif(ARRAY(SELECT unnest(keyed) EXCEPT SELECT unnest(blocked)), '{}');
       related := nullif(ARRAY(SELECT unnest(related) EXCEPT SELECT unnest(blocked)), '{}');
@@ -2412,7 +2422,8 @@ BEGIN
     FOR UPDATE SKIP LOCKED) k
   WHERE k.next_id IS NULL OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
   IF cardinality(free) < cardinality(keyed) THEN
-    SELECT array_agg(l.id), array_agg(l.row_id) INTO locked, row_ids FROM unnest(locked, row_ids) l (id, row_id)
+    SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
+    FROM unnest(locked, row_ids) l (id, row_id)
     WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
     related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
@@ -3374,6 +3385,57 @@ BEGIN
   RETURN true;
 END $$;
 
+CREATE FUNCTION alkstore._retry_unlocked(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], valid_at timestamp with time zone) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  locked record;  -- width_bucket would copy an array variable in each call, but not a field
+  dues timestamptz[];
+BEGIN
+  IF alkstore._has_settings() THEN
+    IF alkstore._history_s(queue) IS NOT NULL THEN
+      RETURN NULL;
+    END IF;
+  END IF;
+  SELECT array_agg(r.position) AS positions, array_agg(r.job_id) AS ids, array_agg(r.error) AS errors,
+    array_agg(r.delay_s) AS delays_s, array_agg(r.backoff_base_s) AS bases, array_agg(r.used) AS used
+  INTO locked
+  FROM (
+    SELECT i.position, i.job_id, i.error, i.delay_s, l.backoff_base_s, l.used
+    FROM (
+      SELECT DISTINCT ON (u.job_id) u.*
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      ORDER BY u.job_id, u.position) i,
+    LATERAL (
+      SELECT j.backoff_base_s, j.attempts - j.released AS used FROM alkstore._job j
+      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt AND j.claim_expires_at >= valid_at
+        AND j.attempts - j.released < j.max_attempts
+      FOR NO KEY UPDATE SKIP LOCKED) l
+    WHERE i.outcome = 'retry' AND coalesce(i.delay_s, 0) BETWEEN 0 AND 2147483647
+    ORDER BY i.job_id) r;
+  IF locked.ids IS NOT NULL THEN
+    errors := locked.errors;  -- unlike a field, a variable finds an element without a scan
+    delays_s := locked.delays_s;
+    FOR n IN 1..cardinality(locked.ids) LOOP
+      errors[n] := alkstore._cut(errors[n]);
+      dues[n] := moment + make_interval(secs => coalesce(delays_s[n], alkstore._backoff_s((locked.bases)[n], (locked.used)[n])));
+    END LOOP;
+    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all jobs.
+    UPDATE alkstore._job j SET
+      worker_id = NULL,
+      claimed_at = NULL,
+      claim_expires_at = NULL,
+      run_at = coalesce(dues[width_bucket(j.id, locked.ids)], moment),  -- a bare subscript here crashes Citus
+      retry_error = coalesce(errors[width_bucket(j.id, locked.ids)], j.retry_error),
+      ready = (dues[width_bucket(j.id, locked.ids)] <= moment),
+      due_at = coalesce(nullif(dues[width_bucket(j.id, locked.ids)], moment), '-infinity')
+    WHERE j.id = ANY (locked.ids);
+    queue := alkstore._wake_freed(queue);
+  END IF;
+  RETURN locked.positions;
+END $$;
+
 CREATE FUNCTION alkstore._revoke_defaults(role text) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -3453,6 +3515,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('application', '{enqueue,enqueue_batch,payload_limit,get_status,get_batch,cancel,cancel_batch}'),
     ('worker', '{claim,ack,ack_batch,retry,release,fail,heartbeat,get_job,next_due,wake_channel,mute,sweep_expired,
       claim_with_capacity,outbox_claim_with_capacity,settle_batch,find_claims,get_history,queue_settings,child_jobs,_postponed_parents,
+      claim_with_key_prefetch,outbox_claim_with_key_prefetch,
       active_tenants,is_notice,outbox_claim,outbox_get_job,outbox_sweep_expired,acquire_lock,renew_lock,release_lock,
       subscribe,read_stream,last_offset,save_offset,trim_stream,check_in,check_out,limits,limit_usage,_now,get_batch,get_parent,
       check_in_tasks,shared_limits,set_progress,set_result,get_status,get_child_results}'),
@@ -4506,11 +4569,15 @@ BEGIN
     END IF;
     DELETE FROM alkstore._child c WHERE c.job_id = ANY (adopted);  -- see _forget_children
   END IF;
-  INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
-  SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
-  ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
+  -- The locks on the children keep other calls from adding their rows, so only a repeated child needs ON CONFLICT, which is slower.
   new_ids := ids;
-  IF repeated IS NOT NULL THEN
+  IF repeated IS NULL THEN
+    INSERT INTO alkstore._child (job_id, parent_id, watched, queue, outcome)
+    SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id);
+  ELSE
+    INSERT INTO alkstore._child AS c (job_id, parent_id, watched, queue, outcome)
+    SELECT i.id, add_children.job_id, i.id IS NOT DISTINCT FROM watched_id, child_queue, 'live' FROM unnest(ids) i (id)
+    ON CONFLICT ON CONSTRAINT _child_pkey DO UPDATE SET outcome = 'live', watched = excluded.watched WHERE c.outcome <> 'live';
     new_ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(repeated));
   END IF;
   IF new_ids <> '{}' THEN
@@ -4880,6 +4947,30 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT job_id, attempt, payload, stopped_by
   FROM alkstore.claim_with_capacity(''emails'', ''worker-1'', 10, capacity => 2, instance => ''7f3a9c'', request => 1);';
+
+CREATE FUNCTION alkstore.claim_with_key_prefetch(queue text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  PERFORM set_config('alkstore._prefetch_keys', 'on', true);
+  RETURN QUERY SELECT * FROM alkstore.claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request);
+  PERFORM set_config('alkstore._prefetch_keys', '', true);
+END $$;
+
+COMMENT ON FUNCTION alkstore.claim_with_key_prefetch(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims jobs like `claim_with_capacity`, but jobs with a `serial_key` may exceed the capacity. The call still returns
+at most one job for each key. If the worker crashes, all those keys are blocked until the leases expire.
+
+- `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
+- `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
+  claimed only among the first `capacity` jobs. Default: `n`.
+
+Returns `claim_result` rows, as `claim_with_capacity` does.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT job_id, attempt, payload, stopped_by FROM alkstore.claim_with_key_prefetch(''emails'', ''worker-1'', 100, 10);';
 
 CREATE FUNCTION alkstore.discard(queue text, job_id bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -5894,6 +5985,7 @@ COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to proces
 `find_claims`, `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `settle_batch`, `get_job`, `get_history`,
 `get_batch`, `get_parent`, `is_notice`, `active_tenants`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `set_progress`, `set_result`, `get_status`, `get_child_results`, `outbox_claim`, `outbox_claim_with_capacity`,
+`claim_with_key_prefetch`, `outbox_claim_with_key_prefetch`,
 `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
 `last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_in_tasks`, `check_out`, `version` and the views
 `limits`, `limit_usage`, `shared_limits`, `queue_settings` and `child_jobs`. Only the owner of the schema can call
@@ -6181,6 +6273,24 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_capacity(''webhooks'', ''worker-1'', 10, 2);';
+
+CREATE FUNCTION alkstore.outbox_claim_with_key_prefetch(outbox text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  PERFORM set_config('alkstore._prefetch_keys', 'on', true);
+  RETURN QUERY SELECT * FROM alkstore.outbox_claim_with_capacity(outbox, worker_id, n, capacity, idle, instance, request);
+  PERFORM set_config('alkstore._prefetch_keys', '', true);
+END $$;
+
+COMMENT ON FUNCTION alkstore.outbox_claim_with_key_prefetch(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) IS 'Claims messages of `outbox` as `claim_with_key_prefetch` claims jobs. `worker_id`, `n`, `capacity`, `idle`, `instance`
+and `request` have the same meaning.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT queue, job_id, attempt, payload FROM alkstore.outbox_claim_with_key_prefetch(''webhooks'', ''worker-1'', 10, 2);';
 
 CREATE FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -7340,6 +7450,7 @@ DECLARE
   ack_ids bigint[] := job_ids;
   ack_attempts bigint[] := attempts;
   others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
+  retried bigint[];
   results text[];
   ending record;
   first_id bigint;
@@ -7386,11 +7497,13 @@ BEGIN
         PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
       END IF;
     END IF;
-    -- A range scan is faster, as in ack_batch. The locked IDs are distinct, so the condition shows that they fill the range.
+    -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
     first_id := ending.locked[1];
     last_id := ending.locked[cardinality(ending.locked)];
-    IF last_id - first_id < cardinality(ending.locked) AND first_id <= ALL (ending.locked) AND last_id >= ALL (ending.locked) THEN
+    IF last_id - first_id < cardinality(ending.locked) THEN
       DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
+    ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
+      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
     ELSE
       DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
     END IF;
@@ -7404,6 +7517,17 @@ BEGIN
     END IF;
     IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
       queue := CASE WHEN ending.has_slot THEN alkstore._wake_freed(queue) ELSE alkstore._wake(queue) END;
+    END IF;
+  END IF;
+
+  IF cardinality(others) > 2 THEN  -- the loop is faster for fewer
+    IF 'retry' = ANY (outcomes) THEN
+      retried := alkstore._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+      IF cardinality(retried) = cardinality(others) THEN
+        others := '{}';
+      ELSIF retried IS NOT NULL THEN
+        others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
+      END IF;
     END IF;
   END IF;
 
@@ -7961,7 +8085,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_with_capacity","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_with_capacity","claim_with_key_prefetch","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -10610,6 +10734,8 @@ REVOKE ALL ON FUNCTION alkstore._resume_scan(name text, older_than_s bigint, OUT
 
 REVOKE ALL ON FUNCTION alkstore._retry(queue text, job_id bigint, used bigint, max_attempts bigint, backoff_base_s bigint, error text, delay_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._retry_unlocked(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], valid_at timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._revoke_defaults(role text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rights(kind text) FROM PUBLIC;
@@ -10702,6 +10828,8 @@ REVOKE ALL ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) FROM
 
 REVOKE ALL ON FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.claim_with_key_prefetch(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.discard(queue text, job_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
@@ -10763,6 +10891,8 @@ REVOKE ALL ON FUNCTION alkstore.outbox_cancel(outbox text, job_id bigint) FROM P
 REVOKE ALL ON FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.outbox_claim_with_capacity(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.outbox_claim_with_key_prefetch(outbox text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.outbox_enqueue(outbox text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, unique_key text, serial_key text) FROM PUBLIC;
 

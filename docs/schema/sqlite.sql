@@ -1262,10 +1262,10 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request)
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
-    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), NEW.instance, NEW.request);
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 0, NEW.instance, NEW.request);
 END;
 
 CREATE TABLE __alkstore_claim_stop (
@@ -1284,25 +1284,25 @@ BEGIN
   INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
 END;
 
-CREATE VIEW __alkstore_offer(queue, worker_id, n, capacity, idle, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
 BEGIN
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
-    NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+    NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
 CREATE TRIGGER __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, (
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
     SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
@@ -1311,17 +1311,17 @@ END;
 CREATE TRIGGER __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
 BEGIN
-  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.instance, NEW.request);
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 
-CREATE VIEW __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, shared) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
@@ -1337,11 +1337,11 @@ BEGIN
     END,
     coalesce(
       (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
-    NEW.shared, NEW.capacity, NEW.idle, (SELECT now FROM __alkstore_clock));
+    NEW.shared, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
-CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
 BEGIN
@@ -1351,23 +1351,24 @@ BEGIN
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
   SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
-  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle);
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_delete_receipt(id)
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 
-CREATE VIEW __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, must_start) AS
+CREATE VIEW __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
 SELECT
   id, queue, priority, run_at, due_at, expires_at,
   (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
-  max_attempts = 1 OR (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+  max_attempts = 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 
-CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
@@ -1385,7 +1386,7 @@ BEGIN
           AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
       OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
         SELECT 1 FROM (
-          SELECT must_start FROM __alkstore_claimable
+          SELECT CASE WHEN has_one_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
           WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
           ORDER BY priority DESC, run_at, id
           LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
@@ -1393,7 +1394,9 @@ BEGIN
     THEN (
       SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
       FROM (
-        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone, must_start FROM __alkstore_claimable
+        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone,
+          has_one_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
+        FROM __alkstore_claimable
         WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
         ORDER BY priority DESC, run_at, id
         LIMIT coalesce(NEW.allowed, NEW.n))
@@ -1417,6 +1420,23 @@ BEGIN
     FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
   SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
   INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
+
+CREATE VIEW alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_with_key_prefetch_check INSTEAD OF INSERT ON alkstore_claim_with_key_prefetch
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 1, NEW.instance, NEW.request);
 END;
 
 CREATE VIEW alkstore_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -4145,7 +4165,8 @@ FROM json_each('{
     "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches",
     "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks",
     "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_stop",
-    "alkstore_claim_with_capacity", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
+    "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch",
+    "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
     "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_deleted", "alkstore_discard", "alkstore_doctor",
     "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
     "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history",
@@ -4175,6 +4196,7 @@ FROM json_each('{
     "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
     "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_claim_call",
     "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+    "__alkstore_claim_with_key_prefetch_check",
     "__alkstore_count_deleted_call", "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call",
     "__alkstore_delete_record_call", "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check",
     "__alkstore_end_batch_call", "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
