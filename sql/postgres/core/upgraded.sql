@@ -167,6 +167,7 @@ BEGIN
       ('{0,15,0}', 'EXECUTE ON FUNCTION', '_now', '{activity}'),
       ('{0,15,0}', 'SELECT ON', '_task_activity', '{_job}'),
       ('{0,15,0}', 'SELECT ON', '_backlog_sample', '{_job}'),
+      ('{0,16,0}', 'EXECUTE ON FUNCTION', 'enqueue_batch', '{enqueue}'),
       ('{0,16,0}', 'EXECUTE ON FUNCTION', 'claim_with_key_prefetch', '{claim,claim_with_capacity}'),
       ('{0,16,0}', 'EXECUTE ON FUNCTION', 'outbox_claim_with_key_prefetch', '{outbox_claim,outbox_claim_with_capacity}')
     ) n (since, privilege, item, held) ON g.name = ANY (n.held)

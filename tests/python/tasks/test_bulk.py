@@ -37,6 +37,12 @@ def test_interleaved_tenants_keep_their_order_and_options(engine_app, part, is_a
         assert ids[tenant::3] == sorted(ids[tenant::3])
 
 
+@pytest.mark.parametrize("text", ["\0", "\r\u2028\x85", "\U0001f600", "\\u0000"], ids=ascii)
+def test_a_run_keeps_unusual_characters(part, text):
+    part.after([part.prepare(1, text)] * 3).enqueue(0, text)
+    assert [call["text"] for call in enqueued(part)] == [text] * 4
+
+
 def test_a_small_batch_is_listed_in_the_order_of_its_calls(part):
     part.enqueue_batch(part.using(tenant=n % 2).prepare(n) for n in range(100))
     assert [call["n"] for call in enqueued(part)] == list(range(100))

@@ -13,6 +13,8 @@ import pytest
 
 import alkstore
 from alkstore import web
+from alkstore.calls import postgres
+from alkstore.runner.schedule_query import next_run_query
 from alkstore.tasks import App, Cron
 from tests.harness.releases import ROOT
 from tests.lint.citus import MOVED
@@ -172,6 +174,41 @@ def test_keys_retries_and_snoozes_work_in_a_worker(site, operator):
     site.burst({"keys": handle}, concurrency=2)
     assert seen.count("new") == 1
     assert [each for each in seen if each != "new"] == ["retry"] * 2 + ["snooze"] * 2 + ["plain"]
+
+
+def test_an_idle_worker_sees_delayed_jobs_leases_and_tenants(site, operator):
+    queue = operator.queue("idle", visibility_timeout_s=600)
+    with site.open("worker") as store:
+
+        def has_work(within_s):
+            return store._engine.execute(postgres.has_work(["empty", "idle"], ["idle"], within_s))
+
+        assert not has_work(9000)
+        queue.enqueue(1, delay_s=6000)
+        assert (has_work(900), has_work(9000)) == (False, True)
+        queue.enqueue(2)
+        assert has_work(5)
+        queue.claim_one("w")
+        assert (has_work(5), has_work(900)) == (False, True)
+        queue.tenant("acme").enqueue(3)
+        assert has_work(5)
+
+
+def test_an_idle_scheduler_reads_the_next_run(cluster):
+    with cluster.installed() as site, site.open("scheduler") as store:
+        assert store._engine.execute(next_run_query(postgres))[0][1] is None
+        site.sql("SELECT alkstore.schedule('s', '@every 1h', 'q', '1')")
+        [(now_s, next_s)] = store._engine.execute(next_run_query(postgres))
+        assert abs(next_s - now_s) <= 3600
+
+
+def test_a_producer_enqueues_runs_of_jobs_with_and_without_a_parent(site, operator):
+    with closing(App(site.url("producer"), schema=site.schema)) as app:
+        task = app.task(lambda: None, name="part", queue="bulk")
+        calls = [task.using(tenant=n // 3, serial_key="k").prepare() for n in range(6)]
+        assert len(set(task.enqueue_batch(calls))) == 6
+        parent = task.after(calls).enqueue()
+    assert len(operator._engine.execute(postgres.children(parent))) == 6
 
 
 def test_keys_are_prefetched(site, operator, monkeypatch):

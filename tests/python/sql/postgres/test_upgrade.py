@@ -14,6 +14,7 @@ from psycopg.errors import DependentObjectsStillExist, LockNotAvailable
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore.tasks import App
 from tests.harness import releases
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot
@@ -242,7 +243,7 @@ GAINED_BY_HAND = {
     "FUNCTION alkstore.check_in": {"check_in_tasks"},
     "FUNCTION alkstore.discard": set(),
     "FUNCTION alkstore.heartbeat": {"set_progress"},
-    "FUNCTION alkstore.enqueue": set(),
+    "FUNCTION alkstore.enqueue": {"enqueue_batch"},
     "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
     "FUNCTION alkstore.fire_schedules": set(),
     "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings", "shared_limits"}
@@ -439,6 +440,20 @@ def assert_a_reader_of_activity_sees_tasks(url: str, upgrade: Callable[[], objec
 def test_a_reader_of_activity_of_0_14_0_sees_tasks(empty_pg_url: str) -> None:
     install_release("0.14.0", empty_pg_url)
     assert_a_reader_of_activity_sees_tasks(empty_pg_url, lambda: alkstore.install(empty_pg_url))
+
+
+def test_a_role_of_0_15_0_without_enqueue_batch_can_enqueue_in_bulk(empty_pg_url: str) -> None:
+    install_release("0.15.0", empty_pg_url)
+    with closing(Roles(empty_pg_url)) as roles:
+        url = create_role(
+            roles, "FUNCTION alkstore.version, alkstore.enqueue, alkstore.add_children"
+        )
+        alkstore.install(empty_pg_url)
+        with closing(App(url)) as app:
+            task = app.task(lambda: None, name="task")
+            task.after([task.prepare()] * 3).enqueue()
+            task.enqueue_batch(task.using(priority=n // 2).prepare() for n in range(4))
+        assert roles.owner.execute("SELECT count(*) FROM alkstore.jobs").fetchone() == (8,)
 
 
 def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], object]) -> None:
