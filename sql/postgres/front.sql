@@ -516,6 +516,11 @@ BEGIN
       ('check_in_tasks', '{check_in}'), ('is_notice', '{get_job}'), ('pause_schedule', '{unschedule}')) n (name, held) ON had.names && n.held
     WHERE n.name <> ALL (known)
     UNION ALL
+    -- Since 0.16.0, which added claim_with_key_prefetch, the package calls enqueue_batch where it used to repeat enqueue.
+    SELECT format('GRANT EXECUTE ON FUNCTION %s TO %s', p.oid::regprocedure, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
+    FROM had JOIN pg_proc p ON p.pronamespace = 'alkstore'::regnamespace AND p.proname = 'enqueue_batch'
+    WHERE 'enqueue' = ANY (had.names) AND 'claim_with_key_prefetch' <> ALL (known)
+    UNION ALL
     -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has
     -- USAGE on its schema.
     SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
