@@ -17,7 +17,8 @@ T_co = TypeVar("T_co", covariant=True)
 
 # A stop arrives twice if a supervisor signals every process and a wrapper also forwards the signal.
 _DUPLICATE_S = 1.0
-_SIGNALS = (signal.SIGTERM, signal.SIGINT)
+_BREAK = (signal.SIGBREAK,) if hasattr(signal, "SIGBREAK") else ()  # Ctrl-Break on Windows
+_SIGNALS = (signal.SIGTERM, signal.SIGINT, *_BREAK)
 _HANGUP = (signal.SIGHUP,) if hasattr(signal, "SIGHUP") else ()  # Windows has none
 
 
@@ -35,8 +36,9 @@ class StopToken:
     def on_signals(cls, *signals: int) -> StopToken:
         """Return a token that is set when the process receives one of these signals.
 
-        The default signals are SIGTERM and SIGINT. If the same signal arrives again a second or
-        more later, its previous handler runs, so another Ctrl-C interrupts the shutdown.
+        The default signals are SIGTERM, SIGINT and, on Windows, SIGBREAK. If the same signal
+        arrives again a second or more later, its previous handler runs, so another Ctrl-C
+        interrupts the shutdown.
 
         Call this method from the main thread only. Do not use it inside a web server or another
         program that handles these signals itself, because that program would miss the signal.
@@ -117,7 +119,7 @@ class UntilStopped(NamedTuple, Generic[T_co]):
 
 
 def stop_on_signals(stop: StopToken, *signals: int, exits: bool = False) -> None:
-    """Set `stop` on these signals, by default SIGTERM and SIGINT. Call this in the main thread.
+    """Set `stop` on these signals, by default `_SIGNALS`. Call this in the main thread.
 
     A later signal of the same kind goes to its previous handler. `exits` is for the commands that
     run a worker: SIGHUP also sets `stop`, and during the shutdown, any of the other signals raises

@@ -33,6 +33,7 @@ from .calls.transaction import AsyncTx, SyncTx
 from .engines.interface import BaseStore
 from .errors import is_missing_privilege
 from .job import Handler, JobHandle, check_result
+from .loops import new_event_loop, replaces_default_loop
 from .queue_base import QueueBase
 from .runner.direct import await_handler, claim_ignoring_limits, settle_failure
 from .store import Store
@@ -185,8 +186,9 @@ def _drain(
     if store is not sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
+    runner = asyncio.Runner(loop_factory=new_event_loop if replaces_default_loop() else None)
     # The loop runs only during async handlers, so that sync handlers can start their own.
-    with closing(jobs), closing(asyncio.Runner()) as runner, scope.entered(context, runner.run):
+    with closing(jobs), closing(runner), scope.entered(context, runner.run):
         for job in jobs:
             count += 1
             route = routes.find(job)

@@ -18,7 +18,7 @@ LAYERS = {
     "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
     "sqlite_utils_commands tasks runner __main__",
     "exports": "__init__",
-    "runtime": "worker",
+    "runtime": "worker loops",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",
     "consumers": "consume",
     "jobs and locks": "job locks",

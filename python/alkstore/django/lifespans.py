@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import asyncio
-import os
 from collections.abc import AsyncIterator, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import (
@@ -13,16 +12,17 @@ from contextlib import (
     ExitStack,
     asynccontextmanager,
     contextmanager,
+    nullcontext,
 )
 from contextvars import ContextVar, copy_context
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
-from asgiref.sync import SyncToAsync
 from django.core.exceptions import ImproperlyConfigured
 
 from .database import fresh_connections
 from .declarations import declared_lifespans
+from .loops import using_loop
 
 if TYPE_CHECKING:
     from ..worker.lifespan import Lifespan
@@ -35,20 +35,10 @@ def project_lifespan() -> Lifespan | None:
     return _open if declared_lifespans() else None
 
 
-@contextmanager
-def using_lifespan_loop() -> Iterator[None]:
+def using_lifespan_loop() -> AbstractContextManager[None]:
     """Make `async_to_sync` use the loop of the async lifespans, to which their resources belong."""
-    if (loop := _loop.get(None)) is None or not loop.is_running():
-        yield
-        return
-    state = vars(SyncToAsync.threadlocal)
-    previous = state.copy()
-    state.update(main_event_loop=loop, main_event_loop_pid=os.getpid())
-    try:
-        yield
-    finally:
-        state.clear()
-        state.update(previous)
+    loop = _loop.get(None)
+    return using_loop(loop) if loop and loop.is_running() else nullcontext()
 
 
 def _open() -> Any:

@@ -16,10 +16,11 @@ from contextlib import (
 from functools import partial
 from typing import Any
 
-from asgiref.sync import async_to_sync, sync_to_async
+from asgiref.sync import sync_to_async
 
 from ..runner.middleware import Middleware, TaskContext
 from .job_store import JoiningStore
+from .loops import to_sync
 
 
 def run_inside(
@@ -33,7 +34,7 @@ def run_inside(
     inner = partial(run_inside, middleware[1:], context, body)
     is_sync = isinstance(manager, AbstractContextManager)
     if isinstance(manager, AbstractAsyncContextManager) and not is_sync:
-        async_to_sync(_run_inside_async)(manager, context.job, inner)
+        to_sync(_run_inside_async)(manager, context.job, inner)
     else:
         with manager:
             inner()

@@ -16,7 +16,6 @@ from functools import partial
 from typing import Any
 
 import django
-from asgiref.sync import async_to_sync
 from django.apps import apps
 from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
@@ -46,6 +45,7 @@ from .declarations import (
 )
 from .execution import execute, find_task
 from .lifespans import project_lifespan
+from .loops import to_sync
 from .producer import name_of
 from .signals import has_finished_receivers
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
@@ -217,7 +217,7 @@ async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHa
             stopped.remove_done_callback(cancel)
             stopped.cancel()  # detaches it from this loop, which is about to close
 
-    run = partial(copy_context().run, _run, execute, async_to_sync(call), job)
+    run = partial(copy_context().run, _run, execute, to_sync(call), job)
     finished = asyncio.wrap_future(_threads.submit(run))
     try:
         await asyncio.shield(finished)

@@ -8,7 +8,7 @@ from functools import partial
 from typing import Any, ParamSpec, Protocol, Self, TypeVar, overload
 
 import django
-from asgiref.sync import async_to_sync, sync_to_async
+from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 
 from ..calls.arguments import Duration
@@ -38,6 +38,7 @@ from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
 from .execution import execute, find_task
 from .framework import Task, TaskResult, is_task, task_backends
+from .loops import to_sync
 from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
 from .task_class import AlkstoreTask, Batch, given
 from .unfinished import execute_hook
@@ -290,7 +291,7 @@ def run(job: JobHandle[Any]) -> None:
         run_timer_job(job)
     elif is_notice(job):
         hook = hook_function(declared_settings.hook, job)
-        execute_hook(job, async_to_sync(hook) if is_async(hook) else hook)
+        execute_hook(job, to_sync(hook) if is_async(hook) else hook)
     else:
         task = find_task(job)
-        execute(task, job, task.call)
+        execute(task, job, to_sync(task.func) if is_async(task.func) else task.call)

@@ -19,6 +19,7 @@ from functools import partial
 from typing import Any, TypeAlias
 
 from ..job import JobHandle
+from ..loops import new_event_loop
 
 
 @dataclass(frozen=True)
@@ -106,7 +107,7 @@ def _in_own_loop(manager: AbstractAsyncContextManager[object]) -> Iterator[None]
     if loop is not None:
         raise TypeError("the app has async middleware, so async code must use aenqueue()")
     # With a factory, the runner leaves the thread's current loop alone.
-    with asyncio.Runner(loop_factory=asyncio.new_event_loop) as runner, ExitStack() as stack:
+    with asyncio.Runner(loop_factory=new_event_loop) as runner, ExitStack() as stack:
         runner.run(manager.__aenter__())
         stack.push(lambda *error: runner.run(manager.__aexit__(*error)))
         yield

@@ -14,6 +14,7 @@ from typing import Any
 
 from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
+from ..loops import replaces_default_loop
 from ..ops.http import serving
 from ..stop import StopToken, stop_on_signals
 from ..worker import Worker
@@ -99,6 +100,7 @@ def _prepare_process(load: Load, options: Options) -> Application:
     flush_each_line()
     _loaded = application = load()
     configure_logging(options.log_level)
+    replaces_default_loop()  # an invalid setting must stop the worker instead of failing its jobs
     return application
 
 

@@ -12,6 +12,8 @@ from queue import SimpleQueue
 from threading import Lock, Thread, get_ident
 from typing import Any, TypeVar
 
+from ...loops import new_event_loop
+
 T = TypeVar("T")
 
 # By process ID and level. They are kept, because async clients stay bound to their first loop.
@@ -20,7 +22,7 @@ _loops: dict[tuple[int, int], asyncio.AbstractEventLoop] = {}
 
 def _background_loop(level: int) -> asyncio.AbstractEventLoop:
     if (key := (os.getpid(), level)) not in _loops:
-        loop = asyncio.new_event_loop()
+        loop = new_event_loop()
         if _loops.setdefault(key, loop) is loop:
             Thread(target=loop.run_forever, name="alkstore inline", daemon=True).start()
         else:

@@ -32,7 +32,8 @@ log = logging.getLogger("alkstore")
 
 SIGNAL_DELAY_S = 1.0  # how much later than its descendants the worker may notice a signal
 # The return codes after SIGHUP, SIGINT and SIGTERM, directly and as a shell reports them.
-_SIGNAL_CODES = (-1, -2, -15, 129, 130, 143)
+# The last is that of Ctrl-C and Ctrl-Break on Windows.
+_SIGNAL_CODES = (-1, -2, -15, 129, 130, 143, 0xC000013A)
 
 
 class Executor(ABC):

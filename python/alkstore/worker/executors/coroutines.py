@@ -26,6 +26,7 @@ from ...consume.claimed_job import ClaimedJob
 from ...engines.interface import BaseStore, Engine
 from ...errors import WorkerStalled
 from ...job import check_result
+from ...loops import new_event_loop
 from ..handlers import Route
 from ..outcomes import Outcome, timeout_error
 from ..state import Caller, Settings, Shutdown, spare_threads
@@ -314,7 +315,7 @@ def _context_of(task: asyncio.Task[Any]) -> Context | None:
 @contextmanager
 def _background_loop(threads: CallThreads) -> Iterator[asyncio.AbstractEventLoop]:
     """Run an event loop in a new thread for the duration of the block. Handlers cannot end it."""
-    loop, is_over = asyncio.new_event_loop(), threading.Event()
+    loop, is_over = new_event_loop(), threading.Event()
     loop.set_default_executor(threads)
 
     def run() -> None:

@@ -1,0 +1,94 @@
+"""Creates the event loops in which the application's async code runs.
+
+psycopg refuses the proactor loop, which is Python's default on Windows. This module is outside
+`worker` because async middleware also needs a loop in programs that only enqueue.
+"""
+
+from __future__ import annotations
+
+import asyncio
+import os
+import sys
+import time
+import warnings
+from functools import cache
+from importlib.util import find_spec
+from selectors import SelectorKey, SelectSelector
+from typing import Any, NoReturn
+
+from .errors import AlkstoreError
+
+_VARIABLE = "ALKSTORE_WINDOWS_LOOP"
+_IS_WINDOWS = sys.platform == "win32"
+_MAX_SOCKETS = 500  # select() accepts 512 on Windows
+_POLL_S = 0.005
+_LONGEST_SLEEP_S = 0.5  # on Windows, Ctrl-C does not interrupt select()
+
+
+def new_event_loop() -> asyncio.AbstractEventLoop:
+    return _SelectorLoop(_Selector()) if replaces_default_loop() else asyncio.new_event_loop()
+
+
+def replaces_default_loop() -> bool:
+    """Return whether `new_event_loop` differs from asyncio's function."""
+    if not _IS_WINDOWS:
+        return False
+    choice = os.environ.get(_VARIABLE)
+    if choice not in (None, "", "selector", "proactor"):
+        raise AlkstoreError(f"{_VARIABLE} must be 'selector' or 'proactor', not {choice!r}")
+    if choice:
+        return choice == "selector"
+    return _has_psycopg() and not _has_own_policy()
+
+
+@cache
+def _has_psycopg() -> bool:
+    return "psycopg" in sys.modules or find_spec("psycopg") is not None
+
+
+def _policy() -> object:
+    if sys.version_info < (3, 14):
+        return asyncio.get_event_loop_policy()
+    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
+        return getattr(asyncio, "get_event_loop_policy", lambda: None)()  # Python 3.16 has none
+
+
+# A proactor policy that the application sets differs from the default only in its identity.
+_first_policy = _policy() if _IS_WINDOWS else None
+
+
+def _has_own_policy() -> bool:
+    if (policy := _policy()) is None:
+        return False
+    is_proactor = type(policy).__name__.lstrip("_") == "WindowsProactorEventLoopPolicy"
+    return policy is not _first_policy or not is_proactor
+
+
+class _SelectorLoop(asyncio.SelectorEventLoop):
+    """Explains why it cannot start a subprocess. asyncio's own error has no message."""
+
+    async def subprocess_exec(self, *args: Any, **kwargs: Any) -> NoReturn:
+        raise NotImplementedError(
+            "the selector event loop, which psycopg needs on Windows, cannot start subprocesses: "
+            f"use asyncio.to_thread(subprocess.run, ...), or set {_VARIABLE}=proactor"
+        )
+
+    subprocess_shell = subprocess_exec
+
+
+class _Selector(SelectSelector):
+    """Polls in groups if there are too many sockets for select(), whose error would end the loop."""
+
+    def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
+        timeout = _LONGEST_SLEEP_S if timeout is None else min(timeout, _LONGEST_SLEEP_S)
+        if len(self.get_map()) <= _MAX_SOCKETS:
+            return super().select(timeout)
+        keys, ready = list(self.get_map().values()), []
+        for start in range(0, len(keys), _MAX_SOCKETS):
+            with SelectSelector() as group:
+                for key in keys[start : start + _MAX_SOCKETS]:
+                    group.register(key.fileobj, key.events, key.data)
+                ready += group.select(0)
+        if not ready:
+            time.sleep(min(timeout, _POLL_S))
+        return ready
