@@ -10,7 +10,6 @@ import asyncio
 import os
 import sys
 import time
-import warnings
 from functools import cache
 from importlib.util import find_spec
 from selectors import SelectorKey, SelectSelector
@@ -49,8 +48,8 @@ def _has_psycopg() -> bool:
 def _policy() -> object:
     if sys.version_info < (3, 14):
         return asyncio.get_event_loop_policy()
-    with warnings.catch_warnings(action="ignore", category=DeprecationWarning):
-        return getattr(asyncio, "get_event_loop_policy", lambda: None)()  # Python 3.16 has none
+    # The public function warns, and catch_warnings() is not thread-safe. 3.16 has no policies.
+    return getattr(asyncio.events, "_get_event_loop_policy", lambda: None)()
 
 
 # A proactor policy that the application sets differs from the default only in its identity.
@@ -77,7 +76,7 @@ class _SelectorLoop(asyncio.SelectorEventLoop):
 
 
 class _Selector(SelectSelector):
-    """Polls in groups if there are too many sockets for select(), whose error would end the loop."""
+    """Polls in groups if select() would refuse so many sockets, which would end the loop."""
 
     def select(self, timeout: float | None = None) -> list[tuple[SelectorKey, int]]:
         timeout = _LONGEST_SLEEP_S if timeout is None else min(timeout, _LONGEST_SLEEP_S)

@@ -38,7 +38,7 @@ from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
 from .execution import execute, find_task
 from .framework import Task, TaskResult, is_task, task_backends
-from .loops import to_sync
+from .loops import providing_loop, to_sync
 from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
 from .task_class import AlkstoreTask, Batch, given
 from .unfinished import execute_hook
@@ -294,4 +294,4 @@ def run(job: JobHandle[Any]) -> None:
         execute_hook(job, to_sync(hook) if is_async(hook) else hook)
     else:
         task = find_task(job)
-        execute(task, job, to_sync(task.func) if is_async(task.func) else task.call)
+        execute(task, job, providing_loop(task.call) if is_async(task.func) else task.call)
