@@ -57,9 +57,9 @@ def test_the_policy_of_the_application_is_respected(windows, monkeypatch):
 
 @pytest.mark.parametrize("start", [asyncio.create_subprocess_exec, asyncio.create_subprocess_shell])
 def test_a_subprocess_fails_with_advice(windows, start):
-    with closing(loops.new_event_loop()) as loop:
-        with pytest.raises(NotImplementedError, match="ALKSTORE_WINDOWS_LOOP=proactor"):
-            loop.run_until_complete(start("true"))
+    advice = "ALKSTORE_WINDOWS_LOOP=proactor"
+    with closing(loops.new_event_loop()) as loop, pytest.raises(NotImplementedError, match=advice):
+        loop.run_until_complete(start("true"))
 
 
 def test_many_sockets_are_polled_in_groups(windows, monkeypatch):
