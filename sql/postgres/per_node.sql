@@ -6,6 +6,23 @@
 -- again is harmless.
 
 SET client_min_messages = warning;
+
+-- Give each node its own range of 10^12 job IDs. Citus does not reuse group IDs, and a sequence that is in its range is not changed.
+DO $$
+DECLARE
+  failures text;
+BEGIN
+  SELECT string_agg(format('%s:%s (%s)', n.nodename, n.nodeport, n.result), ', ') INTO failures
+  FROM pg_catalog.run_command_on_workers($command$
+    SELECT alkstore._advance_sequence('alkstore._job_id_seq', g.groupid * 1000000000000) FROM pg_catalog.pg_dist_local_group g
+  $command$) n
+  WHERE NOT n.success;
+  IF failures IS NOT NULL THEN
+    RAISE EXCEPTION 'could not assign a range of job IDs to %', failures
+      USING HINT = 'Install or upgrade alkstore on every node as this role, and run this script again.';
+  END IF;
+END $$;
+
 CREATE SCHEMA IF NOT EXISTS alkstore_nodes;
 
 -- This table stays empty. Its shards determine which node each route belongs to.

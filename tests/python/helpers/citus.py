@@ -22,6 +22,15 @@ CITUS = """
     CREATE PROCEDURE pg_catalog.citus_cleanup_orphaned_resources() LANGUAGE sql AS '';
     CREATE FUNCTION pg_catalog.citus_move_shard_placement(bigint, int, int, text)
     RETURNS void LANGUAGE sql AS 'SELECT pg_advisory_xact_lock($1)';
+    CREATE VIEW pg_catalog.pg_dist_local_group AS SELECT 2 AS groupid;
+    CREATE FUNCTION pg_catalog.run_command_on_workers(text)
+    RETURNS TABLE (nodename text, nodeport int, success boolean, result text) LANGUAGE plpgsql AS $$
+    BEGIN
+      EXECUTE $1;
+      RETURN QUERY SELECT 'node', 5432, true, '';
+    EXCEPTION WHEN OTHERS THEN
+      RETURN QUERY SELECT 'node', 5432, false, SQLERRM;
+    END $$;
     CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
     CREATE FUNCTION pg_catalog.create_distributed_function(
       regprocedure, text, colocate_with text, force_delegation boolean)

@@ -83,10 +83,14 @@ class PostgresEngine(_PooledSession, Engine):
         with pg.connected(pg.parameters(url)) as connection:
             state, untrusted_owner = _inspect(connection, schema)
             if state.version is None:
-                raise NotInstalled(
-                    f"alkstore is not installed in schema {schema}; "
-                    f"run: {install_command(schema)} URL"
-                )
+                advice = f"run: {install_command(schema)} URL"
+                per_node = "SELECT FROM pg_catalog.pg_namespace WHERE nspname = 'alkstore_nodes'"
+                if schema == "alkstore" and connection.execute(per_node).rowcount:
+                    advice = (
+                        "this Citus cluster has one installation per node: connect to a node that "
+                        "has one, or call alkstore_nodes.enqueue on the coordinator"
+                    )
+                raise NotInstalled(f"alkstore is not installed in schema {schema}; {advice}")
             if ("function", "version") not in state.missing:
                 # This fails early for a role that has no access to the schema at all.
                 _check_access(connection, schema)

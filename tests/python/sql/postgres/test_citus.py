@@ -2,10 +2,13 @@
 
 from __future__ import annotations
 
+from contextlib import closing
+
 import psycopg
 import pytest
 
 import alkstore
+from alkstore.tasks import App, Cron
 from tests.harness.server import Server
 from tests.lint.citus import MOVED
 from tests.python.documents.test_readme import ROOT, blocks, run
@@ -104,7 +107,7 @@ def test_a_routed_enqueue_commits_in_two_phases_while_a_worker_listens(cluster):
         claimed = worker.execute(
             "SELECT job_id, payload, serial_key FROM alkstore.claim('emails', 'w')"
         )
-        assert claimed.fetchall() == [(2, {"to": 7}, "account 7")]
+        assert claimed.fetchall() == [(2_000_001_000_002, {"to": 7}, "account 7")]
 
 
 @pytest.mark.parametrize("when", ["delay_s => 50", "run_at => '2030-01-01'"])
@@ -145,3 +148,36 @@ def test_calls_work_when_the_jobs_are_no_longer_distributed(empty_pg_url, remova
         connection.execute(removal)
         connection.execute("DROP FUNCTION get_shard_id_for_distribution_column")
         make_every_call(connection, "alkstore")
+
+
+def test_a_node_keeps_its_range_of_job_ids_when_the_scripts_run_again(cluster):
+    with alkstore.open(cluster) as store:
+        first = store.queue("ranges").enqueue(1)
+        for script in ("install.sql", "per_node.sql"):
+            run(f"psql -X -v ON_ERROR_STOP=1 -f {ROOT}/sql/postgres/{script} {cluster} 2>&1")
+        assert (first // 10**12, store.queue("ranges").enqueue(2)) == (2, first + 1)
+
+
+def test_a_node_without_an_installation_is_reported(empty_pg_url):
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        connection.execute(CITUS)
+        with pytest.raises(psycopg.Error, match=r"range of job IDs to node:5432 \(schema"):
+            connection.execute((ROOT / "sql/postgres/per_node.sql").read_bytes())
+
+
+def test_the_coordinator_does_not_advise_installing(empty_pg_url):
+    with psycopg.connect(empty_pg_url) as connection:
+        connection.execute("CREATE SCHEMA alkstore_nodes")
+    with pytest.raises(alkstore.NotInstalled, match="connect to a node") as raised:
+        alkstore.open(empty_pg_url)
+    assert "alkstore install" not in str(raised.value)
+    with pytest.raises(alkstore.NotInstalled, match="alkstore install --schema mail"):
+        alkstore.open(empty_pg_url, schema="mail")
+
+
+def test_only_a_node_with_a_scheduler_stores_periodic_tasks(pg_url):
+    with closing(App(pg_url)) as app, psycopg.connect(pg_url, autocommit=True) as connection:
+        app.task(schedule=Cron("0 0 1 1 *"), name="yearly")(lambda: None)
+        for scheduler, stored in ((False, 0), (True, 1)):
+            app.worker(burst=True, scheduler=scheduler).run()
+            assert connection.execute("TABLE alkstore.schedules").rowcount == stored
