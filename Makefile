@@ -61,13 +61,16 @@ test-all: test ## Run `make test`, and then the slow tests
 	$(PY) $(INSTALL_PACKAGES) --optional chromium
 	$(MAKE) --no-print-directory --jobs=3 quietly-test-sqlite-configurations NICE=19 test-slow
 
+# Apple's make 3.81 lacks this option.
+OUTPUT_SYNC := $(if $(filter output-sync,$(.FEATURES)),--output-sync=recurse)
+
 # The targets on one line run at once, because a torture test spends much of its time waiting.
 test-slow:
 	$(MAKE) --no-print-directory test-python TIER=slow
-	$(MAKE) --no-print-directory --output-sync=recurse torture-sqlite torture-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-app-sqlite torture-app-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-django-sqlite torture-django-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-network torture-pgbouncer
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-sqlite torture-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-app-sqlite torture-app-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-django-sqlite torture-django-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-network torture-pgbouncer
 
 # Prints a target's output when it ends, so that it is not mixed with pytest's.
 quietly-%:

@@ -16,7 +16,7 @@ import sys
 from pathlib import Path
 
 from tests.harness.pgtap import INSTALL, ROOT, psql
-from tests.harness.server import server_url, system_servers
+from tests.harness.server import installed_file, server_url
 
 SUITE = ROOT / "tests/sql/isolation"
 DATABASE = "alkstore_isolation"
@@ -26,10 +26,8 @@ OWNER = "alkstore_isolation_owner"
 
 def isolationtester() -> Path:
     """Find isolationtester. Any version of it works with any server."""
-    for _, bin_dir in sorted(system_servers().items(), reverse=True):
-        program = bin_dir.parent / "lib/pgxs/src/test/isolation/isolationtester"
-        if program.exists():
-            return program
+    if program := installed_file("--pkglibdir", "pgxs/src/test/isolation/isolationtester"):
+        return program
     sys.exit("isolationtester was not found in any PostgreSQL installation")
 
 

@@ -7,6 +7,7 @@ most recently used connection.
 
 from __future__ import annotations
 
+import os
 import re
 import shutil
 import socket
@@ -37,7 +38,8 @@ PREPARED = "max_prepared_statements = 100\n"
 
 
 def program() -> str | None:
-    return shutil.which("pgbouncer", path="/usr/sbin:/usr/local/sbin:/usr/bin:/usr/local/bin")
+    folders = [*os.get_exec_path(), "/usr/sbin", "/usr/local/sbin"]
+    return shutil.which("pgbouncer", path=os.pathsep.join(folders))
 
 
 def supports_prepared_statements() -> bool:

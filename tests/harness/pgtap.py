@@ -8,6 +8,7 @@ The tests run in a temporary database, in which psql has installed alkstore and 
 from __future__ import annotations
 
 import os
+import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
@@ -73,6 +74,11 @@ def main(arguments: list[str]) -> int:
     files = [Path(argument) for argument in arguments] or suite()
     if not files:
         sys.exit(f"no test under {SUITE}")
+    if not (pgtap_sql() and shutil.which("pg_prove")):
+        if shutil.which("apt-get"):
+            sys.exit("pgTAP is missing. Run: python3 -m tests.harness.system_packages pgtap")
+        print("SKIPPED: the pgTAP suite needs pgTAP and pg_prove; see docs/development.md")
+        return 1 if arguments else 0
     with server_url() as server, database(server) as url:
         return prove(url, files)
 

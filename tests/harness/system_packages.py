@@ -20,13 +20,14 @@ import sys
 from pathlib import Path
 
 from tests.harness import pgbouncer
-from tests.harness.server import system_servers
+from tests.harness.server import installed_file, system_servers
 
 
 def pgtap_sql() -> Path | None:
     """Return the newest installed pgtap.sql, which works on every supported server version."""
     found = Path("/usr/share/postgresql").glob("*/extension/pgtap.sql")
-    return max(found, key=lambda path: int(path.parts[-3]), default=None)
+    debian = max(found, key=lambda path: int(path.parts[-3]), default=None)
+    return debian or installed_file("--sharedir", "extension/pgtap.sql")
 
 
 # What `make test-clients` needs: other languages, their drivers and their migration tools.
@@ -58,6 +59,9 @@ def missing_packages(dependency: str) -> list[str]:
             return [] if shutil.which("sqlite3") else ["sqlite3"]
         case "cc":
             return [] if shutil.which("cc") else ["gcc", "libc6-dev"]
+        case "pgtap" if not shutil.which("apt-get"):
+            # Homebrew has no pgTAP, so tests.harness.pgtap skips its suite if that is missing.
+            return [] if system_servers() else ["postgresql"]
         case "pgtap":
             # Each pgTAP package depends on its server version, so choose the installed version.
             major = max(system_servers(), default=None)
@@ -98,6 +102,15 @@ def install(packages: list[str]) -> bool:
     return subprocess.run(command, env=env).returncode == 0
 
 
+def advice(packages: list[str]) -> str:
+    names = " ".join(packages)
+    if shutil.which("apt-get"):
+        return f"Run: sudo apt-get install {names}"
+    if shutil.which("brew") and packages == ["postgresql"]:
+        return "Run: brew install postgresql@17"
+    return f"Install your system's equivalent of these Debian packages: {names}"
+
+
 def main(arguments: list[str]) -> int:
     optional = "--optional" in arguments
     packages = [
@@ -107,8 +120,7 @@ def main(arguments: list[str]) -> int:
         for package in missing_packages(dependency)
     ]
     if packages and not install(packages) and not optional:
-        names = " ".join(packages)
-        print(f"The tests need more packages. Run: sudo apt-get install {names}", file=sys.stderr)
+        print(f"The tests need more packages. {advice(packages)}", file=sys.stderr)
         return 1
     return 0
 

@@ -5,6 +5,7 @@ from __future__ import annotations
 import gc
 import itertools
 import os
+import resource
 import shutil
 import signal
 from collections.abc import Generator, Iterator
@@ -123,6 +124,9 @@ def pytest_cmdline_main(config: pytest.Config) -> Generator[None, int, int]:
     """
     # Shells start background jobs with SIGINT ignored.
     signal.signal(signal.SIGINT, signal.default_int_handler)
+    # macOS allows only 256 open files by default.
+    soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (max(soft, min(1024, hard)), hard))
     runs_no_tests = config.option.collectonly or config.option.numprocesses
     with temporary_files_in_ram(), nullcontext() if runs_no_tests else server_url():
         return (yield)

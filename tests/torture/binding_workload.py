@@ -22,6 +22,7 @@ from typing import Any
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store
+from tests.harness.processes import command_line
 from tests.model.binding_driver import job_row
 from tests.model.drivers import CLAIM_COLUMNS
 from tests.torture.database import OUTBOX_QUEUE, PROCESS_QUEUE, classify_errors
@@ -221,10 +222,9 @@ def live_children(folder: Path) -> dict[int, str]:
     children = {}
     for journal in folder.glob("spawn*.*.jsonl"):
         pid = int(journal.stem.partition(".")[2])
-        with suppress(OSError):  # The command line guards against a reused process ID.
-            command = Path(f"/proc/{pid}/cmdline").read_bytes()
-            if b"processes.child" in command and journal.stat().st_size:
-                children[pid] = journal.stem
+        # The command line guards against a reused process ID.
+        if "processes.child" in command_line(pid) and journal.stat().st_size:
+            children[pid] = journal.stem
     return children
 
 

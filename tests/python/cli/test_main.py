@@ -18,6 +18,7 @@ from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.harness.server import free_port
 from tests.python.helpers.commands import already_installed, failure, installed, run
+from tests.python.helpers.platforms import needs_linux
 
 
 def test_version_prints_the_package_version(capsys: pytest.CaptureFixture[str]) -> None:
@@ -56,6 +57,7 @@ def test_install_into_a_file(
         assert store.queue("q").get_job(1) is not None
 
 
+@needs_linux("file names that are not UTF-8")
 def test_install_into_a_file_whose_name_is_not_text(
     capsys: pytest.CaptureFixture[str], tmp_path: Path
 ) -> None:
@@ -169,6 +171,7 @@ def test_invalid_arguments_are_a_usage_error(
     assert error.startswith("usage: alkstore")
 
 
+@needs_linux("/dev/full")
 def test_a_failure_to_write_the_output_is_reported() -> None:
     command = [sys.executable, "-m", "alkstore", "sql", "postgres"]
     with open("/dev/full", "wb") as full:

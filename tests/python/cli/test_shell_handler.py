@@ -13,6 +13,8 @@ import pytest
 
 from alkstore import JobRecord, RawJson, Store
 from alkstore.cli.commands.work import ShellHandler
+from tests.harness.processes import is_alive
+from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running
 
@@ -64,7 +66,7 @@ def test_environment_variables_identify_the_job(store: Store, tmp_path: Path) ->
         ("exit 3", "exit status 3"),
         ("kill -9 $$", "killed by SIGKILL"),
         ("echo page 2 of 9 >&2; kill -9 $$", "killed by SIGKILL: page 2 of 9"),
-        ("kill -35 $$", "killed by signal 35"),
+        pytest.param("kill -35 $$", "killed by signal 35", marks=needs_linux("signal 35")),
         (r"printf 'a\200b' >&2; false", "exit status 1: a\ufffdb"),
     ],
 )
@@ -125,7 +127,7 @@ def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Pat
     command = ShellHandler(f"sleep 600 & echo $! > {tmp_path}/new; mv {tmp_path}/new {pid}; wait")
     with working(store, command, drain_s=0):
         until(pid.exists)
-    until(lambda: not Path("/proc", pid.read_text().strip()).exists())
+    until(lambda: not is_alive(int(pid.read_text())))
     job = record(queue, job_id)
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 
@@ -141,7 +143,7 @@ def test_a_timeout_kills_the_command_and_its_child_processes(store: Store, tmp_p
         until(lambda: record(queue, late).state == "dead")
         until(lambda: is_gone(queue, in_time))
     assert record(queue, late).last_error == "took longer than 1.5 s: page 2 of 9"
-    until(lambda: not Path("/proc", (tmp_path / "pid").read_text().strip()).exists())
+    until(lambda: not is_alive(int((tmp_path / "pid").read_text())))
 
 
 def test_no_command_starts_after_kill(store: Store, tmp_path: Path) -> None:

@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 from alkstore import Store
+from tests.harness.processes import is_alive
 from tests.python.helpers.commands import failure, run
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute, is_gone, record
@@ -188,7 +189,7 @@ def test_an_unfinished_command_is_killed_and_its_job_is_released(
         process.send_signal(signal.SIGTERM)
     process.communicate(timeout=60)
     assert process.returncode == (0 if way == "at the end of the drain" else 128 + signal.SIGTERM)
-    until(lambda: not Path("/proc", pid.read_text().strip()).exists())
+    until(lambda: not is_alive(int(pid.read_text())))
     job = record(queue, job_id)
     assert (job.state, job.attempts, job.released, job.retry_error) == ("pending", 1, 1, None)
 

@@ -4,6 +4,8 @@ import os
 import subprocess
 import sys
 
+from tests.python.helpers.platforms import needs_linux
+
 # The limit is set at the first event, when the consumer's threads have their stacks.
 SHORT_OF_MEMORY = """
 import resource, sys
@@ -23,6 +25,7 @@ with alkstore.open(sys.argv[1]) as store:
 """
 
 
+@needs_linux("a memory limit")
 def test_a_batch_that_exceeds_the_memory_is_read_in_parts(store, target):
     store.stream("s").publish(1)
     with subprocess.Popen(

@@ -43,7 +43,8 @@ def tree(tmp_path: Path) -> Path:
     (tree / "empty").touch()
     (tree / "deeper" / "no-line-end").write_bytes(b"one\ntwo")
     (tree / "deeper" / "still" / "long").write_bytes(b"0123456789abcde\n" * 200_000)
-    Path(os.fsdecode(os.fsencode(tree) + b"/not-text-\xff")).write_bytes(b"\0\xff\n")
+    # macOS allows only UTF-8 in file names.
+    (tree / ("not-text-\udcff" if sys.platform == "linux" else "not-text")).write_bytes(b"\0\xff\n")
     (tree / "link").symlink_to(tree / "empty")
     (tree / "__pycache__").mkdir()
     (tree / "__pycache__" / "0.pyc").touch()

@@ -21,6 +21,7 @@ from pathlib import Path
 
 import alkstore
 from alkstore.worker import HandlerLookup, Route
+from tests.harness.processes import HAS_PROC, is_alive
 
 FOLDER_VARIABLE = "TEST_PROCESS_FOLDER"
 LONG_S = 600
@@ -46,13 +47,6 @@ def notes(name):
 def wait_for(name):
     while not notes(name):
         time.sleep(0.01)
-
-
-def is_alive(pid):
-    try:
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
-    except (FileNotFoundError, ProcessLookupError):
-        return False
 
 
 def route(job):
@@ -249,12 +243,16 @@ async def block_loop(job):
 
 
 def start_descendants():
-    """Start a subprocess, an orphan in its own session, and a fork that inherits our sockets."""
+    """Start a subprocess, an orphan, and a fork that inherits our sockets.
+
+    The last two leave the process group only if the watchdog can find them through /proc.
+    """
     plain = subprocess.Popen(["sleep", str(LONG_S)])
     script = f"sleep {LONG_S} >/dev/null & echo $!"
-    daemon = int(subprocess.check_output(script, shell=True, start_new_session=True))
+    daemon = int(subprocess.check_output(script, shell=True, start_new_session=HAS_PROC))
     if not (forked := os.fork()):
-        os.setsid()
+        if HAS_PROC:
+            os.setsid()
         time.sleep(LONG_S)
     note("trees", [os.getpid(), plain.pid, daemon, forked])
     return plain

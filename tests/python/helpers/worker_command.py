@@ -7,7 +7,7 @@ import signal
 import subprocess
 import sys
 from collections.abc import Sequence
-from contextlib import ExitStack, suppress
+from contextlib import ExitStack
 from pathlib import Path
 
 import alkstore
@@ -137,10 +137,3 @@ class Project:
         )
         self._stack.callback(worker.kill)
         return worker
-
-
-def is_running(pid: int) -> bool:
-    """Return False for a process that has exited, even if nothing has collected its status."""
-    with suppress(FileNotFoundError, ProcessLookupError):
-        return Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] != "Z"
-    return False

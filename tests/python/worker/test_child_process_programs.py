@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 
 import alkstore
+from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.process_handlers import FOLDER_VARIABLE, is_alive, note, notes
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record
@@ -94,6 +95,7 @@ def test_no_child_process_survives_when_the_worker_is_killed(queue):
         until(lambda: not any(map(is_alive, [watchdog, *tree])))
 
 
+@needs_linux("PR_SET_PDEATHSIG")
 def test_a_child_ends_if_its_watchdog_cannot_act_after_the_worker_is_killed(queue):
     queue.enqueue({"do": "wait"})
     with program(WORKER.format(options="processes=1")) as worker:

@@ -16,6 +16,7 @@ from alkstore.engines.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
+from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, record, running
 
@@ -180,6 +181,7 @@ with alkstore.open(sys.argv[1]) as store:
 
 
 @pytest.mark.slow
+@needs_linux("a memory limit")
 def test_a_job_too_large_for_memory_does_not_stop_the_worker(store, target):
     store.queue("q").enqueue("first")
     queue = store.queue("large", max_attempts=1)

@@ -14,6 +14,7 @@ from alkstore.worker import JobInterrupted
 from alkstore.worker.executors.processes import executor, memory
 from alkstore.worker.executors.processes.interruption import Interruptions
 from alkstore.worker.executors.processes.messages import REASON_BYTE, SHARED_BYTES
+from tests.harness.processes import state
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.process_handlers import FOLDER_VARIABLE, is_alive, note, notes
 from tests.python.helpers.stopped_handlers import HANDLERS, lifespan
@@ -92,13 +93,8 @@ def test_a_running_query_is_cancelled_and_its_connection_stays_usable(target, st
     ):
         [backend] = until(lambda: notes("backends"))
         until(lambda: connection.execute(sleeping, [backend]).fetchone())
-        until(lambda: is_waiting(*notes("pids")))
+        until(lambda: state(*notes("pids")) == "S")
     assert notes("cleanups") == [[1]]
-
-
-def is_waiting(pid):
-    with open(f"/proc/{pid}/stat") as stat:
-        return stat.read().rpartition(") ")[2].startswith("S")
 
 
 @sqlite_only

@@ -3,14 +3,15 @@
 import re
 import signal
 
+from tests.harness.processes import is_alive
 from tests.python.helpers.waiting import until
-from tests.python.helpers.worker_command import SHOP, is_running
+from tests.python.helpers.worker_command import SHOP
 
 
 def has_ended(worker):
     pids = re.findall(r"(?:from|in) (\d+)", worker.output)
     assert pids
-    return not any(is_running(int(pid)) for pid in pids)
+    return not any(is_alive(int(pid)) for pid in pids)
 
 
 def test_a_change_restarts_the_worker_gracefully_even_after_a_syntax_error(project):

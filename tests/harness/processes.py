@@ -1,0 +1,42 @@
+"""Inspects other processes, through /proc or, as on macOS, through ps."""
+
+from __future__ import annotations
+
+import os
+import subprocess
+from contextlib import suppress
+from pathlib import Path
+
+HAS_PROC = os.path.exists("/proc/self/stat")
+
+
+def state(pid: int) -> str:
+    """Return the state's letter, such as S for sleeping, or "" if there is no such process."""
+    text = _read(pid, "stat").rpartition(") ")[2] if HAS_PROC else _ps(pid, "stat")
+    return text[:1]
+
+
+def is_alive(pid: int) -> bool:
+    """Return False for a process that has exited, even if nothing has collected its status."""
+    return state(pid) not in ("", "Z")
+
+
+def command_line(pid: int) -> str:
+    """Return the program and its arguments, or "" if there is no such process."""
+    return _read(pid, "cmdline").replace("\0", " ").strip() if HAS_PROC else _ps(pid, "args")
+
+
+def _read(pid: int, name: str) -> str:
+    with suppress(FileNotFoundError, ProcessLookupError):
+        return Path(f"/proc/{pid}/{name}").read_text(errors="replace")
+    return ""
+
+
+def _ps(pid: int, column: str) -> str:
+    # ps exits with 1 both for an error and for no match. Listing this process too tells them apart.
+    command = ["ps", "-ww", "-o", "pid=", "-o", f"{column}=", "-p", f"{pid},{os.getpid()}"]
+    for line in subprocess.check_output(command, text=True, errors="replace").splitlines():
+        number, _, value = line.strip().partition(" ")
+        if number == str(pid):
+            return value.strip()
+    return ""
