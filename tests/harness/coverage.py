@@ -104,6 +104,8 @@ def report(statements: list[Statement], ran: set[int]) -> int:
 def main() -> int:
     if system_packages.main(["pgtap"]):
         return 1
+    if not system_packages.pgtap_sql():
+        sys.exit("Measuring coverage needs pgTAP; see docs/development.md")
     with Server(settings=SETTINGS) as server:
         os.environ.update(server.environment)
         status, statements, ran = measure(server)

@@ -1,7 +1,10 @@
 """alkstore is in no package index, so no message may advise installing it by name."""
 
 import re
+import sys
 from pathlib import Path
+
+import pytest
 
 import alkstore
 
@@ -17,3 +20,10 @@ def test_no_message_installs_alkstore_from_an_index():
         if BY_NAME.search(line)
     ]
     assert found == []
+
+
+def test_free_threaded_python_is_advised_to_install_plain_psycopg(monkeypatch, empty_pg_url):
+    monkeypatch.setattr(sys, "version", "3.14.0 free-threading build")
+    monkeypatch.setitem(sys.modules, "alkstore.engines.postgres.engine", None)
+    with pytest.raises(alkstore.Unavailable, match="run pip install psycopg "):
+        alkstore.open(empty_pg_url)
