@@ -14,6 +14,7 @@ import alkstore
 from alkstore import AlkstoreError, InvalidOption, Worker
 from alkstore.worker.executors import base
 from alkstore.worker.executors.processes import executor as executor_module
+from alkstore.worker.executors.processes import unix
 from alkstore.worker.executors.processes.executor import ProcessExecutor
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers import process_handlers as handlers
@@ -197,9 +198,14 @@ def until_able_again(executor):
 
 @sqlite_only
 @pytest.mark.parametrize("handler", ["succeed", "wait"])
+@pytest.mark.parametrize("source", ["proc", "ps"])
 def test_a_stopped_child_is_stuck_but_an_idle_or_busy_one_is_not(
-    store, queue, executors, monkeypatch, handler
+    store, queue, executors, monkeypatch, handler, source
 ):
+    if source == "ps":
+        if not os.path.exists(unix._PS):
+            pytest.skip("ps is not installed")
+        monkeypatch.setattr(unix, "_STAT", "/missing/{}")
     add(queue, handler)
     with running(store, HANDLERS, processes=1, drain_s=0):
         [pid], [executor] = until(lambda: notes("pids")), executors

@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 
 import alkstore
-from alkstore.worker.executors.processes import process
+from alkstore.worker.executors.processes import process, unix
 
 SETTINGS = "import sys; print(sys.flags, sys.warnoptions, sys._xoptions)"
 OPTIONS = f"""
@@ -40,6 +40,6 @@ def test_a_child_uses_the_executable_that_multiprocessing_was_given(
     monkeypatch.setattr(subprocess, "Popen", lambda command, **_: command)
     multiprocessing.set_executable("/opt/python")
     try:
-        assert process._start_watchdog(3, 4, 5).count("/opt/python") == 2
+        assert unix._start_watchdog([], {}, 3, 4, 5).count("/opt/python") == 2
     finally:
         multiprocessing.set_executable(sys.executable)

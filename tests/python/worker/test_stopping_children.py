@@ -11,7 +11,7 @@ import pytest
 
 from alkstore import Worker
 from alkstore.worker import JobInterrupted
-from alkstore.worker.executors.processes import executor, memory
+from alkstore.worker.executors.processes import executor, memory, unix
 from alkstore.worker.executors.processes.interruption import Interruptions
 from alkstore.worker.executors.processes.messages import REASON_BYTE, SHARED_BYTES
 from tests.harness.processes import state
@@ -175,7 +175,7 @@ def test_a_child_that_starts_above_the_memory_limit_runs_one_job(store, queue, c
 def test_memory_is_measured_without_proc(monkeypatch, tmp_path):
     size_mb = memory.resident_mb()
     monkeypatch.setattr(memory, "_STATM", tmp_path / "missing")
-    if os.path.exists(memory._PS):
+    if os.path.exists(unix._PS):
         assert memory.resident_mb() == pytest.approx(size_mb, rel=0.5)
-    monkeypatch.setattr(memory, "_PS", tmp_path / "missing")
+    monkeypatch.setattr(unix, "_PS", tmp_path / "missing")
     assert size_mb / 2 < memory.resident_mb() < size_mb * 500

@@ -25,7 +25,7 @@ def start_executors(
     """Start the executors that the handlers need. The key says whether the handler is async."""
     executors: dict[bool, Executor] = {}
     if settings.processes is not None:
-        from .processes.executor import ProcessExecutor  # it can be imported only on Unix
+        from .processes.executor import ProcessExecutor  # importing multiprocessing is slow
 
         executor = ProcessExecutor(settings, shutdown, on_outcome, on_handlers)
         executors = {False: executor, True: executor}

@@ -2,14 +2,12 @@
 
 from __future__ import annotations
 
-import faulthandler
 import io
 import logging
 import mmap
 import multiprocessing
 import os
 import pickle
-import signal
 import socket
 import sys
 import threading
@@ -30,6 +28,7 @@ from ...handlers import Routes
 from ...lifespan import LifespanScope
 from ...outcomes import REJECTED_ERROR, Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
 from ..base import exit_forked_child, is_from_signal
+from . import system
 from .interruption import Interruptions
 from .memory import resident_mb
 from .messages import (
@@ -51,7 +50,6 @@ from .messages import (
     encode,
     forward_logs,
 )
-from .process import DUMP_SIGNAL, SHUTDOWN_SIGNALS
 
 if TYPE_CHECKING:
     from .loop import Loop
@@ -96,12 +94,11 @@ class _Channel:
         return self._reader.read(size)
 
 
-def main(descriptor: int, receipt_descriptor: int) -> None:
+def main(descriptor: int, *inherited: int) -> None:
+    receipt_descriptor = system.attach(*inherited)
     receipt = mmap.mmap(receipt_descriptor, SHARED_BYTES)
     os.set_inheritable(receipt_descriptor, False)
-    # The stacks follow the receipt. This works even while a handler holds the GIL.
-    os.lseek(receipt_descriptor, SHARED_BYTES, os.SEEK_SET)
-    faulthandler.register(DUMP_SIGNAL, receipt_descriptor, chain=True)
+    os.lseek(receipt_descriptor, SHARED_BYTES, os.SEEK_SET)  # the stacks follow the receipt
     interruptions = Interruptions(receipt)
     channel = _Channel.current = _ChildJob.channel = _Channel(descriptor, interruptions)
     with default_signals_in_children(), ExitStack() as cleanup:
@@ -157,11 +154,7 @@ class _Child:
         self._is_signalled = False  # since the current job started
         # Only the worker decides when a job ends. Unlike SIG_IGN, a handler is not inherited by
         # the programs that a job runs.
-        for number in SHUTDOWN_SIGNALS:
-            if number != signal.SIGHUP or signal.getsignal(number) != signal.SIG_IGN:  # nohup
-                signal.signal(number, self._on_signal)
-                signal.siginterrupt(number, False)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, SHUTDOWN_SIGNALS)
+        system.handle_shutdown_signals(self._on_signal)
         if isinstance(sys.stdout, io.TextIOWrapper):
             sys.stdout.reconfigure(line_buffering=True)  # a kill would lose buffered output
 

@@ -5,7 +5,6 @@ from __future__ import annotations
 import logging
 import os
 import pickle
-import select
 import threading
 import time
 from collections.abc import Callable, Iterator
@@ -31,7 +30,7 @@ from ...outcomes import (
 from ...state import Settings, Shutdown
 from .. import base
 from ..base import SIGNAL_DELAY_S, released_at_shutdown
-from . import messages
+from . import messages, system
 from .child import refuse_in_child
 from .messages import (
     Finished,
@@ -190,8 +189,8 @@ class Slot:
         self._has_warned_of_size = False
         self._lost_lifespans = 0  # since a job last finished
         self._transient_retries = 3.0  # unlimited once a child has started
-        self._interrupt, self._interrupter = os.pipe()
-        os.set_blocking(self._interrupter, False)
+        self._interrupt, self._interrupter = system.socket_pair()
+        self._interrupter.setblocking(False)
 
     def run(self) -> None:
         self._submissions.register(self._wake)
@@ -203,8 +202,8 @@ class Slot:
         finally:
             self._release_until_closed()
             self._submissions.unregister(self._wake)
-            os.close(self._interrupt)
-            os.close(self._interrupter)
+            self._interrupt.close()
+            self._interrupter.close()
 
     def exit_deadline(self, requested_at: float) -> float:
         """Return when to kill a child that was asked to exit at `requested_at`."""
@@ -213,19 +212,16 @@ class Slot:
 
     def _wake(self) -> None:
         with suppress(BlockingIOError):  # the thread has plenty of wake-ups pending
-            os.write(self._interrupter, b"\0")
+            self._interrupter.send(b"\0")
 
     def _release_until_closed(self) -> None:
         """Release the jobs that arrive, because no child is started during a shutdown."""
-        poll = select.poll()
-        poll.register(self._interrupt, select.POLLIN)
         while True:
             while submission := self._current or self._submissions.take(self._wake):
                 self._finish(Outcome(submission.claimed, "release"))
             if self._submissions.is_closed:
                 return
-            poll.poll()
-            os.read(self._interrupt, 4096)
+            self._interrupt.recv(4096)
 
     def _use_child(self) -> None:
         """Start a child, and run jobs in it until it ends."""

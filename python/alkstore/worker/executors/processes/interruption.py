@@ -1,4 +1,4 @@
-"""How the worker interrupts the handler in a child process. Only this module knows the signal.
+"""How the worker interrupts the handler in a child process.
 
 The worker writes the reason to shared memory and signals the child. It never sends that child
 another job, so a late signal cannot reach one.
@@ -7,28 +7,23 @@ another job, so a late signal cannot reach one.
 from __future__ import annotations
 
 import os
-import signal
 import threading
 from collections.abc import Callable
-from contextlib import suppress
 from mmap import mmap
 from typing import Any
 
 from ....job import JobHandle
 from ...interrupted import JobInterrupted, Reason
 from ...outcomes import timeout_error
+from . import system
 from .messages import REASON_BYTE
 
-# Applications often use SIGALRM, SIGUSR1 and SIGUSR2, but macOS has no real-time signals.
-_SIGNAL = signal.SIGRTMIN + 9 if hasattr(signal, "SIGRTMIN") else getattr(signal, "SIGUSR2", 12)
 _REASONS: tuple[Reason | None, ...] = (None, "timeout", "cancelled", "shutdown")
 
 
-def interrupt(pid: int, shared: mmap, reason: Reason) -> None:
-    """In the worker, ask a child to stop its handler."""
+def set_reason(shared: mmap, reason: Reason) -> None:
+    """In the worker, record why a child is about to be interrupted."""
     shared[REASON_BYTE] = _REASONS.index(reason)
-    with suppress(ProcessLookupError, PermissionError):
-        os.kill(pid, _SIGNAL)
 
 
 class Interruptions:
@@ -42,8 +37,7 @@ class Interruptions:
         self._pid, self._main_thread = os.getpid(), threading.get_ident()
 
     def listen(self) -> None:
-        signal.signal(_SIGNAL, self._handle_signal)
-        signal.pthread_sigmask(signal.SIG_UNBLOCK, [_SIGNAL])
+        system.handle_interruptions(self._handle_signal)
 
     def reason(self) -> Reason | None:
         """Return why the worker wants the job to stop, if it does."""

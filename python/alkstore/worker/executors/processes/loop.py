@@ -12,6 +12,7 @@ from traceback import StackSummary
 from typing import Any
 
 from ....job import JobHandle
+from ....loops import new_event_loop
 from ...handlers import Route
 from ...outcomes import timeout_error
 from ..coroutines import in_main_thread, in_thread
@@ -25,7 +26,7 @@ class Loop:
         self.is_stopped = False  # True once a handler has been cancelled
         self._interruptions = interruptions
         self._sync_call: tuple[Callable[[], object], asyncio.Future[object]] | None = None
-        self._runner = asyncio.Runner(loop_factory=asyncio.new_event_loop)
+        self._runner = asyncio.Runner(loop_factory=new_event_loop)
         self._loop: asyncio.AbstractEventLoop | None = None  # created on first use
         self._spare: asyncio.AbstractEventLoop | None = None  # for sync handlers
 
@@ -126,7 +127,7 @@ class Loop:
             if not asyncio.get_event_loop().is_closed():
                 return
         if self._spare is None or self._spare.is_closed():
-            self._spare = asyncio.new_event_loop()
+            self._spare = new_event_loop()
         asyncio.set_event_loop(self._spare)
 
 

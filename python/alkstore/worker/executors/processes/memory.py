@@ -4,23 +4,24 @@ from __future__ import annotations
 
 import mmap
 import os
-import subprocess
 import sys
 from contextlib import suppress
 
+from .unix import ps
+
 _STATM = "/proc/self/statm"
-_PS = "/bin/ps"
-_PS_TIMEOUT_S = 2.0
 
 
 def resident_mb() -> float:
     """Return this process's resident size in MiB, or its peak size if nothing else is known."""
+    if sys.platform == "win32":
+        from .win32 import working_set_bytes
+
+        return working_set_bytes() / 2**20
     with suppress(OSError, ValueError, IndexError), open(_STATM, "rb", buffering=0) as statm:
         return int(statm.read(256).split()[1]) * mmap.PAGESIZE / 2**20
-    with suppress(OSError, ValueError, subprocess.SubprocessError):
-        command = [_PS, "-o", "rss=", "-p", str(os.getpid())]
-        output = subprocess.check_output(command, stderr=subprocess.DEVNULL, timeout=_PS_TIMEOUT_S)
-        return int(output) / 2**10
+    with suppress(ValueError):
+        return int(ps("rss", os.getpid())) / 2**10
     import resource  # Windows lacks it
 
     peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss

@@ -4,25 +4,18 @@ from __future__ import annotations
 
 import mmap
 import os
-import select
 import signal
 import socket
-import subprocess
 import sys
 import time
 from contextlib import ExitStack, suppress
 from functools import partial
-from multiprocessing import spawn
 from tempfile import TemporaryFile
 from typing import IO, NamedTuple
 
 from ...interrupted import Reason
-from . import interruption, watchdog
+from . import interruption, system
 from .messages import RECEIPT_BYTE, SHARED_BYTES, take_message
-
-# Tools import every module even on Windows, which lacks SIGHUP and SIGVTALRM.
-SHUTDOWN_SIGNALS = (signal.SIGINT, signal.SIGTERM, getattr(signal, "SIGHUP", 1))
-DUMP_SIGNAL = getattr(signal, "SIGVTALRM", 26)  # makes a child record its stacks and die
 
 _PATH_VARIABLE = "ALKSTORE_CHILD_PATH"
 _BOOTSTRAP = (
@@ -31,6 +24,7 @@ _BOOTSTRAP = (
 )
 _READ_BYTES = 65536
 _DUMP_TIMEOUT_S = 1.0
+_FIRST_NTSTATUS = 0x80000000  # Windows reports a crash with such a code, known by its hex form
 _NO_SIGPIPE = getattr(socket, "MSG_NOSIGNAL", 0)
 # The attributes of sys.flags that a child inherits, and the command-line option for each.
 _FLAGS = {
@@ -52,6 +46,8 @@ class Exited(NamedTuple):
     code: int
 
     def __str__(self) -> str:
+        if self.code >= _FIRST_NTSTATUS:
+            return f"exited with status 0x{self.code:X}"
         if self.code >= 0:
             return f"exited with status {self.code}"
         if self.code == -signal.SIGKILL:
@@ -62,38 +58,37 @@ class Exited(NamedTuple):
 
 
 class ChildProcess:
-    """A child and its watchdog. Only one thread may use an instance.
+    """A child and its descendants. Only one thread may use an instance.
 
-    Data on the file descriptor `interrupt` ends a wait in `receive`.
+    Data on the socket `interrupt` ends a wait in `receive`.
     """
 
-    def __init__(self, interrupt: int) -> None:
+    def __init__(self, interrupt: socket.socket) -> None:
         self.exited: Exited | None = None
         self.pid: int | None = None  # set when the child is ready
         self.has_lost_lifespan = False
         self.is_interrupted = False
         self.excessive_mb = 0  # its size, if that exceeds max_memory_mb
-        self.stacks = ""  # set when the child has died of DUMP_SIGNAL
+        self.stacks = ""  # set when the child has died in `dump_stacks`
         self._interrupt = interrupt
         self._incoming = bytearray()
         self._outgoing = memoryview(b"")
-        with ExitStack() as ours, ExitStack() as theirs:
-            pairs = []
-            for _ in range(2):
-                our_end, their_end = socket.socketpair()
-                our_end.setblocking(False)
-                their_end.setblocking(True)
-                pairs.append((ours.enter_context(our_end), theirs.enter_context(their_end)))
-            self._control, self._channel = (end for end, _ in pairs)
-            receipt = self._receipt_file = ours.enter_context(_anonymous_file())
+        with ExitStack() as cleanup:
+            receipt = self._receipt_file = cleanup.enter_context(_anonymous_file())
             receipt.truncate(SHARED_BYTES)
             self._receipt = mmap.mmap(receipt.fileno(), SHARED_BYTES)  # it outlives the child
-            control, channel = (end.fileno() for _, end in pairs)
-            self._watchdog = _start_watchdog(control, channel, receipt.fileno())
-            self._sockets = ours.pop_all()
-        self._poll = select.poll()
+            self._tree = system.ProcessTree(
+                [*_interpreter_options(), "-P", "-c", _BOOTSTRAP],
+                os.environ | {_PATH_VARIABLE: os.pathsep.join(map(str, sys.path))},
+                receipt.fileno(),
+            )
+            cleanup.callback(self._tree.close)
+            self._cleanup = cleanup.pop_all()
+        self._control, self._channel = self._tree.control, self._tree.channel
+        self._channel.setblocking(False)
+        self._poll = system.new_poll()
         for source in (self._channel, self._control, interrupt):
-            self._poll.register(source, select.POLLIN)
+            self._poll.register(source, system.READABLE)
 
     def send(self, data: bytes) -> None:
         """Start sending an encoded message. `receive` sends whatever does not fit at once."""
@@ -110,8 +105,8 @@ class ChildProcess:
             events = dict(self._poll.poll(1000 * wait_s))
             if self._control.fileno() in events:
                 self._collect()
-            elif self._interrupt in events:
-                os.read(self._interrupt, _READ_BYTES)
+            elif self._interrupt.fileno() in events:
+                self._interrupt.recv(_READ_BYTES)
                 return None
             elif not events:
                 return None
@@ -137,25 +132,25 @@ class ChildProcess:
         """True if the child is ready, is not stopped, and has begun to read its job, if any."""
         if self.pid is None or self.exited or (has_job and not self._receipt[RECEIPT_BYTE]):
             return False
-        with suppress(OSError), open(f"/proc/{self.pid}/stat", "rb") as stat:
-            return stat.read().rpartition(b") ")[2][:1] not in (b"T", b"t")
-        return True
+        return not self._tree.is_stopped(self.pid)
 
     def interrupt(self, reason: Reason) -> bool:
         """Stop the running job, which must be the child's last. False if it has not started."""
         if not self.pid or self.exited or not self._receipt[RECEIPT_BYTE]:
             return False
         self.is_interrupted = True
-        interruption.interrupt(self.pid, self._receipt, reason)
+        interruption.set_reason(self._receipt, reason)
+        with suppress(OSError):
+            self._tree.interrupt(self.pid)
         return True
 
     def dump_stacks(self) -> None:
         """Make the child record where its threads are and die. Call `kill` afterward."""
         if self.pid and not self.exited:
-            with suppress(ProcessLookupError, PermissionError):
-                os.kill(self.pid, DUMP_SIGNAL)
-                report = select.poll()
-                report.register(self._control, select.POLLIN)
+            with suppress(OSError):
+                self._tree.dump_stacks(self.pid)
+                report = system.new_poll()
+                report.register(self._control, system.READABLE)
                 report.poll(1000 * _DUMP_TIMEOUT_S)
 
     def request_exit(self) -> None:
@@ -166,8 +161,6 @@ class ChildProcess:
     def kill(self) -> None:
         """Kill the child and its descendants, and wait for that. Its messages stay readable."""
         if self.exited is None:
-            with suppress(OSError):
-                self._control.shutdown(socket.SHUT_WR)
             self._collect()
 
     def _write(self) -> None:
@@ -175,10 +168,12 @@ class ChildProcess:
             sent = self._channel.send(self._outgoing, _NO_SIGPIPE)
         except BlockingIOError:
             sent = 0
-        except OSError:  # the child is gone, which the watchdog will report
+        except OSError:  # the child is gone, which the control socket will report
             sent = len(self._outgoing)
         self._outgoing = memoryview(self._outgoing[sent:] or b"")  # frees a finished message
-        self._poll.register(self._channel, select.POLLIN | (select.POLLOUT * bool(self._outgoing)))
+        self._poll.register(
+            self._channel, system.READABLE | (system.WRITABLE * bool(self._outgoing))
+        )
 
     def _read(self) -> bool:
         """Buffer the data that has arrived. Return False if there was none."""
@@ -195,22 +190,14 @@ class ChildProcess:
         return bool(data)
 
     def _collect(self) -> None:
-        """Wait for the watchdog's report, buffer the child's last messages, and clean up."""
-        self._control.setblocking(True)
-        report = b""
-        with suppress(OSError):
-            report = self._control.recv(_READ_BYTES)
-        # The watchdog ends by killing its process group, unless it was itself killed earlier.
-        with suppress(ProcessLookupError, PermissionError):
-            os.killpg(self._watchdog.pid, signal.SIGKILL)
-        code = self._watchdog.wait()
-        self.exited = Exited(int(report) if report else code)
+        """End the remaining processes, buffer the child's last messages, and clean up."""
+        self.exited = Exited(self._tree.kill())
         while self._read():
             pass
         self._receipt_file.seek(SHARED_BYTES)
         threads = self._receipt_file.read().decode(errors="replace").strip().split("\n\n")
         self.stacks = "\n".join(reversed(threads))  # the main thread first
-        self._sockets.close()
+        self._cleanup.close()
 
 
 def _anonymous_file() -> IO[bytes]:
@@ -229,21 +216,3 @@ def _interpreter_options() -> list[str]:
         *(f"-W{option}" for option in sys.warnoptions if option),
         *(f"-X{name}" if value is True else f"-X{name}={value}" for name, value in extras),
     ]
-
-
-def _start_watchdog(control: int, channel: int, receipt: int) -> subprocess.Popen[bytes]:
-    python = os.fsdecode(spawn.get_executable())
-    child = [python, *_interpreter_options(), "-P", "-c", _BOOTSTRAP, str(channel), str(receipt)]
-    arguments = [str(os.getpid()), str(control), *child]
-    # New processes inherit the mask, so a shutdown signal cannot kill them while they start.
-    mask = signal.pthread_sigmask(signal.SIG_BLOCK, SHUTDOWN_SIGNALS)
-    try:
-        return subprocess.Popen(
-            [python, "-S", "-P", watchdog.__file__, *arguments],
-            stdin=subprocess.DEVNULL,
-            env=os.environ | {_PATH_VARIABLE: os.pathsep.join(map(str, sys.path))},
-            pass_fds=(control, channel, receipt),
-            start_new_session=True,  # Ctrl-C must not reach the programs that handlers run
-        )
-    finally:
-        signal.pthread_sigmask(signal.SIG_SETMASK, mask)

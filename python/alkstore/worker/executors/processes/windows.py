@@ -1,0 +1,160 @@
+"""Starts, interrupts and kills a child process on Windows. See unix.py for the interface.
+
+A job object takes the place of the watchdog. Windows has no signals between processes, so a thread
+in the child receives the worker's requests on a second socket.
+"""
+
+from __future__ import annotations
+
+import faulthandler
+import os
+import select
+import signal
+import socket
+import subprocess
+import sys
+import threading
+from collections.abc import Callable
+from contextlib import ExitStack, closing, suppress
+from multiprocessing import spawn
+from typing import Any
+
+from .win32 import JobObject
+
+if sys.platform == "win32":
+    import msvcrt
+
+READABLE, WRITABLE = 1, 4
+_INTERRUPT, _DUMP = b"i", b"d"
+
+
+class _Poll:
+    """The part of `select.poll` that the worker uses."""
+
+    def __init__(self) -> None:
+        self._events: dict[int, int] = {}
+
+    def register(self, source: socket.socket, events: int) -> None:
+        self._events[source.fileno()] = events
+
+    def unregister(self, source: socket.socket) -> None:
+        del self._events[source.fileno()]
+
+    def poll(self, timeout_ms: float) -> list[tuple[int, int]]:
+        writers = [each for each, events in self._events.items() if events & WRITABLE]
+        readable, writable, _ = select.select(list(self._events), writers, [], timeout_ms / 1000)
+        return [(each, READABLE) for each in readable] + [(each, WRITABLE) for each in writable]
+
+
+def new_poll() -> _Poll:
+    return _Poll()
+
+
+def socket_pair() -> tuple[socket.socket, socket.socket]:
+    """Python emulates a pair with TCP, and older versions do not check who has connected."""
+    with ExitStack() as cleanup:
+        first, second = map(cleanup.enter_context, socket.socketpair())
+        if first.getpeername() != second.getsockname():
+            raise ConnectionError("another program connected to the worker's private socket")
+        for end in first, second:
+            end.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+            end.setblocking(True)
+        cleanup.pop_all()
+    return first, second
+
+
+class ProcessTree:
+    """A child and its descendants, in a job object."""
+
+    def __init__(self, arguments: list[str], environment: dict[str, str], receipt: int) -> None:
+        with ExitStack() as cleanup:
+            # The child's ends stay open here too. Otherwise, its death would reset the connection,
+            # which discards the messages that the worker has not read yet.
+            self.channel, channel = map(cleanup.enter_context, socket_pair())
+            self.control, control = map(cleanup.enter_context, socket_pair())
+            self._job = cleanup.enter_context(closing(JobObject()))
+            if sys.platform == "win32":
+                receipt = msvcrt.get_osfhandle(receipt)
+            handles = [channel.fileno(), receipt, control.fileno()]
+            self._child = _start_python(arguments, environment, handles)
+            cleanup.callback(self._child.kill)
+            self._job.add(self._child.pid)  # it imports the application only after `Setup`
+            self._watcher = threading.Thread(
+                target=self._report_exit, args=[control], name="child watcher", daemon=True
+            )
+            self._watcher.start()
+            self.close = cleanup.pop_all().close
+
+    def _report_exit(self, control: socket.socket) -> None:
+        self._child.wait()
+        with suppress(OSError):
+            control.send(b"\0")
+
+    def is_stopped(self, pid: int) -> bool:
+        return False  # Windows suspends only threads
+
+    def interrupt(self, pid: int) -> None:
+        self.control.send(_INTERRUPT)
+
+    def dump_stacks(self, pid: int) -> None:
+        self.control.send(_DUMP)
+
+    def kill(self) -> int:
+        self._child.kill()  # first, so that it cannot react to the death of a subprocess
+        self._job.kill()
+        self._watcher.join()
+        return self._child.wait()
+
+
+def _start_python(
+    arguments: list[str], environment: dict[str, str], handles: list[int]
+) -> subprocess.Popen[bytes]:
+    python = os.fsdecode(spawn.get_executable())
+    base = getattr(sys, "_base_executable", python)
+    if python == sys.executable != base:
+        # A virtual environment's python.exe is a launcher, which could start the interpreter
+        # before it is in the job object. multiprocessing skips the launcher in the same way.
+        python, environment = base, environment | {"__PYVENV_LAUNCHER__": python}
+    options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "env": environment}
+    with ExitStack() as cleanup:
+        if sys.platform == "win32":
+            for handle in handles:
+                os.set_handle_inheritable(handle, True)
+                cleanup.callback(os.set_handle_inheritable, handle, False)
+            options["startupinfo"] = subprocess.STARTUPINFO(
+                lpAttributeList={"handle_list": handles}
+            )
+            # Ctrl-C must not reach the programs that handlers run.
+            options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP
+        return subprocess.Popen([python, *arguments, *map(str, handles)], **options)
+
+
+# The remaining functions run in the child.
+
+
+def attach(receipt: int, control: int) -> int:
+    if sys.platform == "win32":
+        receipt = msvcrt.open_osfhandle(receipt, os.O_RDWR)
+    requests = socket.socket(fileno=control)
+    requests.set_inheritable(False)
+    threading.Thread(target=_serve, args=[requests, receipt], name="requests", daemon=True).start()
+    return receipt
+
+
+def _serve(requests: socket.socket, receipt: int) -> None:
+    with requests, suppress(OSError):
+        while request := requests.recv(1):
+            if request == _DUMP:
+                faulthandler.dump_traceback(receipt)
+                os._exit(1)
+            signal.raise_signal(signal.SIGINT)  # no other signal interrupts time.sleep()
+
+
+def handle_shutdown_signals(handler: Callable[[int, object], None]) -> None:
+    if sys.platform == "win32":
+        for number in signal.SIGINT, signal.SIGTERM, signal.SIGBREAK:
+            signal.signal(number, handler)
+
+
+def handle_interruptions(handler: Callable[[int, object], None]) -> None:
+    signal.signal(signal.SIGINT, handler)
