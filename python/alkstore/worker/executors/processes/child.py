@@ -62,9 +62,9 @@ class _Channel:
 
     current: _Channel | None = None  # set in a child process
 
-    def __init__(self, descriptor: int, interruptions: Interruptions) -> None:
+    def __init__(self, connection: socket.socket, interruptions: Interruptions) -> None:
         self._interruptions = interruptions
-        self._socket = socket.socket(fileno=descriptor)
+        self._socket = connection
         self._socket.set_inheritable(False)
         self._reader = self._socket.makefile("rb")
         self._lock = threading.RLock()
@@ -94,13 +94,13 @@ class _Channel:
         return self._reader.read(size)
 
 
-def main(descriptor: int, *inherited: int) -> None:
-    receipt_descriptor = system.attach(*inherited)
+def main(*inherited: int) -> None:
+    connection, receipt_descriptor = system.attach(*inherited)
     receipt = mmap.mmap(receipt_descriptor, SHARED_BYTES)
     os.set_inheritable(receipt_descriptor, False)
     os.lseek(receipt_descriptor, SHARED_BYTES, os.SEEK_SET)  # the stacks follow the receipt
     interruptions = Interruptions(receipt)
-    channel = _Channel.current = _ChildJob.channel = _Channel(descriptor, interruptions)
+    channel = _Channel.current = _ChildJob.channel = _Channel(connection, interruptions)
     with default_signals_in_children(), ExitStack() as cleanup:
         child = _Child(channel, interruptions, cleanup)
         if not (size := channel.next_size()):

@@ -122,10 +122,10 @@ def _start_watchdog(
 # The remaining functions run in the child.
 
 
-def attach(receipt: int) -> int:
-    """Prepare for the worker's requests, and return the file descriptor of the receipt."""
+def attach(channel: int, receipt: int) -> tuple[socket.socket, int]:
+    """Prepare for the worker's requests, and return the channel and the receipt's descriptor."""
     faulthandler.register(_DUMP_SIGNAL, receipt, chain=True)  # this does not need the GIL
-    return receipt
+    return socket.socket(fileno=channel), receipt
 
 
 def handle_shutdown_signals(handler: Callable[[int, object], None]) -> None:

@@ -7,6 +7,7 @@ in the child receives the worker's requests on a second socket.
 from __future__ import annotations
 
 import faulthandler
+import marshal
 import os
 import select
 import signal
@@ -73,12 +74,10 @@ class ProcessTree:
             self.channel, channel = map(cleanup.enter_context, socket_pair())
             self.control, control = map(cleanup.enter_context, socket_pair())
             self._job = cleanup.enter_context(closing(JobObject()))
-            if sys.platform == "win32":
-                receipt = msvcrt.get_osfhandle(receipt)
-            handles = [channel.fileno(), receipt, control.fileno()]
-            self._child = _start_python(arguments, environment, handles)
+            self._child = _start_python(arguments, environment, receipt)
             cleanup.callback(self._child.kill)
-            self._job.add(self._child.pid)  # it imports the application only after `Setup`
+            self._job.add(self._child.pid)
+            _send_sockets(self._child, channel, control)  # the child waits for these
             self._watcher = threading.Thread(
                 target=self._report_exit, args=[control], name="child watcher", daemon=True
             )
@@ -107,7 +106,7 @@ class ProcessTree:
 
 
 def _start_python(
-    arguments: list[str], environment: dict[str, str], handles: list[int]
+    arguments: list[str], environment: dict[str, str], receipt: int
 ) -> subprocess.Popen[bytes]:
     python = os.fsdecode(spawn.get_executable())
     base = getattr(sys, "_base_executable", python)
@@ -115,30 +114,36 @@ def _start_python(
         # A virtual environment's python.exe is a launcher, which could start the interpreter
         # before it is in the job object. multiprocessing skips the launcher in the same way.
         python, environment = base, environment | {"__PYVENV_LAUNCHER__": python}
-    options: dict[str, Any] = {"stdin": subprocess.DEVNULL, "env": environment}
-    with ExitStack() as cleanup:
-        if sys.platform == "win32":
-            for handle in handles:
-                os.set_handle_inheritable(handle, True)
-                cleanup.callback(os.set_handle_inheritable, handle, False)
-            options["startupinfo"] = subprocess.STARTUPINFO(
-                lpAttributeList={"handle_list": handles}
-            )
-            # Ctrl-C must not reach the programs that handlers run.
-            options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP
-        return subprocess.Popen([python, *arguments, *map(str, handles)], **options)
+    options: dict[str, Any] = {"stdin": subprocess.PIPE, "env": environment}
+    if sys.platform == "win32":
+        os.set_inheritable(receipt, True)
+        receipt = msvcrt.get_osfhandle(receipt)
+        options["startupinfo"] = subprocess.STARTUPINFO(lpAttributeList={"handle_list": [receipt]})
+        # Ctrl-C must not reach the programs that handlers run.
+        options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP
+    return subprocess.Popen([python, *arguments, str(receipt)], **options)
+
+
+def _send_sockets(child: subprocess.Popen[bytes], *sockets: socket.socket) -> None:
+    """Sockets cannot be inherited reliably. If this fails, the child exits and is replaced."""
+    if sys.platform == "win32" and child.stdin:
+        with suppress(OSError), child.stdin:
+            child.stdin.write(marshal.dumps([each.share(child.pid) for each in sockets]))
 
 
 # The remaining functions run in the child.
 
 
-def attach(receipt: int, control: int) -> int:
-    if sys.platform == "win32":
-        receipt = msvcrt.open_osfhandle(receipt, os.O_RDWR)
-    requests = socket.socket(fileno=control)
+def attach(receipt: int) -> tuple[socket.socket, int]:
+    if sys.platform != "win32":
+        raise NotImplementedError
+    if not (shared := sys.stdin.buffer.read()):
+        sys.exit("the child process received no sockets from the worker")
+    channel, requests = map(socket.fromshare, marshal.loads(shared))
     requests.set_inheritable(False)
+    receipt = msvcrt.open_osfhandle(receipt, os.O_RDWR)
     threading.Thread(target=_serve, args=[requests, receipt], name="requests", daemon=True).start()
-    return receipt
+    return channel, receipt
 
 
 def _serve(requests: socket.socket, receipt: int) -> None:
