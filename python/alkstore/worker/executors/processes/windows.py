@@ -135,13 +135,14 @@ def _send_sockets(child: subprocess.Popen[bytes], *sockets: socket.socket) -> No
 
 
 def attach(receipt: int) -> tuple[socket.socket, int]:
-    if sys.platform != "win32":
-        raise NotImplementedError
     if not (shared := sys.stdin.buffer.read()):
         sys.exit("the child process received no sockets from the worker")
-    channel, requests = map(socket.fromshare, marshal.loads(shared))
+    channel: socket.socket
+    requests: socket.socket
+    if sys.platform == "win32":
+        channel, requests = map(socket.fromshare, marshal.loads(shared))
+        receipt = msvcrt.open_osfhandle(receipt, os.O_RDWR)
     requests.set_inheritable(False)
-    receipt = msvcrt.open_osfhandle(receipt, os.O_RDWR)
     threading.Thread(target=_serve, args=[requests, receipt], name="requests", daemon=True).start()
     return channel, receipt
 
