@@ -26,6 +26,11 @@ from ..stream import Stream
 from .output import Progress
 
 QUOTING_HINT = """if the shell removed the quotes, put the JSON in single quotes: '{"to": 7}'"""
+if sys.platform == "win32":  # cmd.exe has no single quotes, and PowerShell has no `<`
+    QUOTING_HINT = (
+        r'if the shell removed the quotes, write "{\"to\": 7}" in cmd.exe, '
+        "or pass - and pipe the JSON to standard input"
+    )
 
 Batch: TypeAlias = dict[int, RawJson]  # payloads by line number
 

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 from argparse import ArgumentTypeError
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -35,6 +36,7 @@ def serving(address: tuple[str, int], app: Callable[..., Any]) -> Iterator[int]:
 
     class Server(ThreadingMixIn, WSGIServer):
         daemon_threads = True
+        allow_reuse_address = sys.platform != "win32"  # Windows would share a port that is in use
         address_family = AF_INET6 if ":" in host else AF_INET
 
         def server_bind(self) -> None:

@@ -19,10 +19,8 @@ _FILE_URI = re.compile(r"file:(?://(?:localhost)?(?=/)|(?!//))(?P<path>[^?#]*)")
 # These configure SQLAlchemy's own connection objects, and say nothing about the database.
 _DRIVER_PARAMETERS = {"cached_statements", "check_same_thread", "detect_types", "isolation_level"}
 _URI_DEFAULTS = {("mode", "rwc"), ("cache", "private")}
-_BOOLEANS = {
-    **dict.fromkeys(("true", "yes", "on", "y", "t", "1"), True),
-    **dict.fromkeys(("false", "no", "off", "n", "f", "0"), False),
-}
+_BOOLEANS = dict.fromkeys(("true", "yes", "on", "y", "t", "1"), True)
+_BOOLEANS |= dict.fromkeys(("false", "no", "off", "n", "f", "0"), False)
 
 _VALID_FORMS = "use a file path, sqlite:///PATH or postgresql://USER@HOST/DATABASE"
 _QUOTES = "\"'`\u2018\u2019\u201c\u201d"
@@ -75,6 +73,8 @@ def read_url(rest: str) -> SqliteTarget:
     is_uri = _boolean("uri", options.get("uri", "false")) and name.startswith("file:")
     if is_uri and (uri := _FILE_URI.fullmatch(name)):
         name = unquote(uri["path"])
+        if os.name == "nt" and re.match("/[A-Za-z]:", name):  # file:///C:/app.db
+            name = name[1:]
     check_encoded_name(encoded, name)
     path = absolute(name)
     _check_literal_file(literal, path)

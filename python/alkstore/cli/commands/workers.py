@@ -4,9 +4,11 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import sys
 import traceback
 from collections.abc import Iterable
+from contextlib import suppress
 from operator import attrgetter
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, TypeGuard
@@ -232,12 +234,14 @@ def _split_reference(reference: str) -> tuple[str, str]:
     """Return the module's name and the attribute, which may be empty. Raises UsageError."""
     if "://" in reference or "=" in reference:  # not repeated, because it may hold a password
         raise UsageError("APP must be MODULE:NAME, such as shop:app; pass a database with --url")
-    module_name, _, attribute = reference.partition(":")
+    drive = reference[:2] if re.match(r"[A-Za-z]:[/\\]", reference) else ""
+    module_name, _, attribute = reference.removeprefix(drive).partition(":")
     if module_name.endswith(".py") or "/" in module_name or "\\" in module_name:
-        dotted = os.path.relpath(module_name).removesuffix(".py").replace(os.sep, ".")
         example = "MODULE:NAME from the directory that contains the module"
-        if not dotted.startswith("."):
-            example = f"{dotted.removesuffix('.__init__')}:{attribute or 'app'}"
+        with suppress(ValueError):  # the file is on another drive
+            dotted = os.path.relpath(drive + module_name).removesuffix(".py").replace(os.sep, ".")
+            if not dotted.startswith(".") and ":" not in dotted:
+                example = f"{dotted.removesuffix('.__init__')}:{attribute or 'app'}"
         raise UsageError(f"{reference!r} names a file instead of a module: pass {example}")
     if "(" in attribute.removesuffix("()"):
         raise UsageError(f"invalid APP {reference!r}: a factory is called without arguments")

@@ -50,6 +50,7 @@ def test_the_app_is_found(write, reference):
     [
         ("shop.py", "", 2, "names a file instead of a module: pass shop:app"),
         ("./shop/tasks.py:jobs", "", 2, "pass shop.tasks:jobs"),
+        (r"C:\app\shop.py", "", 2, "names a file instead of a module: pass MODULE:NAME"),
         (":app", "", 2, "expected MODULE:NAME"),
         ("postgresql://me:secret@localhost/app", "", 2, "pass a database with --url"),
         ("shpo:app", "", 1, "no module named 'shpo' in "),
