@@ -20,7 +20,7 @@ unexport PYTHONDONTWRITEBYTECODE
 	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
-	test-newest-python test-oldest-libraries compare sustained instructions
+	test-newest-python test-oldest-libraries test-windows compare sustained instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -197,6 +197,11 @@ test-oldest-libraries: venv
 		$$(grep -oE '(cronsim|pydantic)>=[0-9.]+' pyproject.toml | tr '>' = | sort -u)
 	PYTHONPATH=$(CURDIR)/build/oldest:$(CURDIR)/python $(PYTEST) tests/python/tasks tests/python/runner/test_calendars.py
 
+# Windows Python under Wine. It needs micromamba, and 1 GB in build/wine.
+test-windows: venv
+	$(PY) $(INSTALL_PACKAGES) wine
+	$(PY) -m tests.harness.wine $(PY) -m pytest -n 4 --dist worksteal tests/python/windows $(OPTIONS)
+
 # The SQL suites on every supported version, the version-dependent Python tests on the newest
 # PostgreSQL, the slow upgrade scenarios that `make test-all` omits, and the check that the network
 # torture test fails on 0.8.1.
@@ -211,6 +216,7 @@ matrix: venv
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
 	$(PYTEST) -m matrix
 	$(MAKE) --no-print-directory test-newest-python test-oldest-libraries
+	$(MAKE) --no-print-directory test-windows
 
 # Regenerates the reference pages and builds the manual as build/site/site/index.html.
 docs: venv

@@ -75,6 +75,11 @@ def missing_packages(dependency: str) -> list[str]:
             return [] if pgbouncer.program() else ["pgbouncer"]
         case "chromium":
             return [] if shutil.which("chromium") else ["chromium"]
+        case "wine" if (sys.platform, os.uname().machine) != ("linux", "x86_64"):
+            return []  # tests.harness.wine skips its tests
+        case "wine":
+            packages = [] if shutil.which("wine") else ["wine", "wine64"]
+            return packages if shutil.which("ld") else [*packages, "binutils"]
         case "clients":
             # Look for the programs, because npm and the JDK are often installed without apt.
             programs = {"npm": "npm", "javac": "default-jdk-headless"}

@@ -29,8 +29,9 @@ from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate
 
-# Only `make test-clients` installs these tests' dependencies. It names the directory explicitly.
-collect_ignore = ["clients"]
+# `make test-clients` and `make test-windows` install these tests' dependencies, and name the
+# directories explicitly.
+collect_ignore = ["clients", "windows"]
 
 # The tests in these directories and files get the `slow` marker, so `make test` leaves them to
 # `make test-all`. Every feature needs some tests that are not slow.

@@ -53,7 +53,8 @@ def blocks(page: str, kind: str) -> list[str]:
 
 def test_every_block_is_in_a_tested_language(page: str) -> None:
     kinds = [kind for kind, _ in BLOCK.findall(page)]
-    assert set(kinds) == {"sql" if page == README else "console", "python", "sh"}
+    others = {"sql"} if page == README else {"console", "bat"}  # `make test-windows` runs bat
+    assert set(kinds) == {"python", "sh", *others}
     assert page.count("```") == 2 * len(kinds)
 
 
