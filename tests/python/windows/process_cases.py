@@ -92,6 +92,23 @@ INSTALLED_APPS = ["alkstore.django", "shop"]
 TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}}
 """
+DIES_WHILE_STARTING_CHILDREN = """
+import os, threading
+from alkstore.worker.executors.processes import process, system
+
+started = threading.Semaphore(0)
+
+def start():
+    while True:
+        process.ChildProcess(system.socket_pair()[0])
+        started.release()
+
+for _ in range(4):
+    threading.Thread(target=start).start()
+for _ in range(6):
+    started.acquire()
+os.kill(os.getpid(), 9)
+"""
 
 
 class Cases:
@@ -235,6 +252,13 @@ class App(Cases, unittest.TestCase):
 
     def test_nothing_survives_a_killed_launcher(self):
         self.expect_no_survivors(lambda _: self.worker.kill())
+
+    def test_no_child_survives_a_worker_that_is_killed_while_creating_it(self):
+        for _ in range(3):
+            command = [sys.executable, "-c", DIES_WHILE_STARTING_CHILDREN]
+            worker = subprocess.Popen(command, stdout=subprocess.PIPE)
+            worker.communicate(timeout=30)  # a survivor would keep the pipe open
+            assert worker.returncode == 9
 
     def test_a_child_is_replaced_above_the_memory_limit(self):
         self.enqueue("leak")

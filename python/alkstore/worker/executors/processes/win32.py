@@ -3,21 +3,29 @@
 from __future__ import annotations
 
 import ctypes
+import subprocess
 import sys
 import time
+from contextlib import ExitStack, suppress
 from ctypes import Structure, byref, c_int64, c_size_t, c_uint32, c_void_p, sizeof
 from typing import Any
 
 _BASIC_ACCOUNTING_INFORMATION, _EXTENDED_LIMIT_INFORMATION = 1, 9
 _DIE_ON_UNHANDLED_EXCEPTION = 0x400  # otherwise, a crashed process may wait in a dialog box
 _KILL_ON_JOB_CLOSE = 0x2000
-_PROCESS_TERMINATE, _PROCESS_SET_QUOTA = 0x1, 0x100
+_HANDLE_LIST, _JOB_LIST = 0x20002, 0x2000D
+_NEW_PROCESS_GROUP = 0x200  # Ctrl-C must not reach the programs that handlers run
+_UNICODE_ENVIRONMENT, _EXTENDED_STARTUPINFO = 0x400, 0x80000
+_USE_STD_HANDLES = 0x100
+_STDOUT, _STDERR = -11, -12
+_DUPLICATE_SAME_ACCESS = 2
+_INFINITE = -1
 _CURRENT_PROCESS = c_void_p(-1)
 _KILL_INTERVAL_S = 0.002
 
 if sys.platform == "win32":
     _kernel32 = ctypes.WinDLL("kernel32", use_last_error=True)
-    _kernel32.CreateJobObjectW.restype = _kernel32.OpenProcess.restype = c_void_p
+    _kernel32.CreateJobObjectW.restype = _kernel32.GetStdHandle.restype = c_void_p
 else:  # tools import every module
     _kernel32: Any = None
 
@@ -57,6 +65,39 @@ class _MemoryCounters(Structure):  # PROCESS_MEMORY_COUNTERS
     )
 
 
+class _StartupInfo(Structure):  # STARTUPINFOEXW
+    _fields_ = (
+        ("size", c_uint32),
+        ("names", c_void_p * 3),
+        ("window", c_uint32 * 7),
+        ("flags", c_uint32),
+        ("show_window", c_uint32),
+        ("reserved", c_void_p),
+        ("streams", c_void_p * 3),
+        ("attributes", c_void_p),
+    )
+
+
+class Process(Structure):
+    """A started process, in the layout of PROCESS_INFORMATION."""
+
+    _fields_ = (("handle", c_void_p), ("thread", c_void_p), ("pid", c_uint32), ("tid", c_uint32))
+
+    def wait(self) -> int:
+        """Wait for the process to end, and return its exit code."""
+        handle, code = c_void_p(self.handle), c_uint32()
+        _kernel32.WaitForSingleObject(handle, _INFINITE)
+        _call("GetExitCodeProcess", handle, byref(code))
+        return code.value
+
+    def kill(self) -> None:
+        _kernel32.TerminateProcess(c_void_p(self.handle), 1)  # this fails if it has ended
+
+    def close(self) -> None:
+        for handle in self.handle, self.thread:
+            _call("CloseHandle", c_void_p(handle))
+
+
 def _call(name: str, *arguments: object) -> int:
     result: int = getattr(_kernel32, name)(*arguments)
     if sys.platform == "win32" and not result:
@@ -71,6 +112,28 @@ def working_set_bytes() -> int:
     return int(counters.working_set)
 
 
+def _inheritable(handle: int, cleanup: ExitStack) -> int | None:
+    """Return an inheritable copy of a handle."""
+    copy = c_void_p()
+    source, target = (_CURRENT_PROCESS, c_void_p(handle)), (_CURRENT_PROCESS, byref(copy))
+    _call("DuplicateHandle", *source, *target, 0, True, _DUPLICATE_SAME_ACCESS)
+    cleanup.callback(_call, "CloseHandle", copy)
+    return copy.value
+
+
+def _attribute_list(values: dict[int, Any], cleanup: ExitStack) -> int:
+    """Return the address of a PROC_THREAD_ATTRIBUTE_LIST, which points into `values`."""
+    size = c_size_t()
+    _kernel32.InitializeProcThreadAttributeList(None, len(values), 0, byref(size))
+    attributes = ctypes.create_string_buffer(size.value)
+    _call("InitializeProcThreadAttributeList", attributes, len(values), 0, byref(size))
+    cleanup.callback(_kernel32.DeleteProcThreadAttributeList, attributes)
+    for key, value in values.items():
+        entry = c_size_t(key), byref(value), c_size_t(sizeof(value))
+        _call("UpdateProcThreadAttribute", attributes, 0, *entry, None, None)
+    return ctypes.addressof(attributes)
+
+
 class JobObject:
     """A set of processes and their descendants, which Windows kills when this process ends."""
 
@@ -80,12 +143,33 @@ class JobObject:
         information = _EXTENDED_LIMIT_INFORMATION, byref(limits), sizeof(limits)
         _call("SetInformationJobObject", self._handle, *information)
 
-    def add(self, pid: int) -> None:
-        process = c_void_p(_call("OpenProcess", _PROCESS_TERMINATE | _PROCESS_SET_QUOTA, 0, pid))
-        try:
-            _call("AssignProcessToJobObject", self._handle, process)
-        finally:
-            _call("CloseHandle", process)
+    def start(
+        self, command: list[str], environment: dict[str, str], stdin: int, handle: int
+    ) -> Process:
+        """Create a process in the job. It inherits `handle`, whose value is its last argument.
+
+        With `subprocess`, the process could join the job only afterward, and would stay suspended
+        forever if its parent were killed while creating it.
+        """
+        with ExitStack() as cleanup:
+            startup = _StartupInfo(sizeof(_StartupInfo), flags=_USE_STD_HANDLES)
+            startup.streams[0] = _inheritable(stdin, cleanup)
+            for number, stream in enumerate([_STDOUT, _STDERR], 1):
+                with suppress(OSError):  # a service may have no output
+                    startup.streams[number] = _inheritable(_call("GetStdHandle", stream), cleanup)
+            handles = [_inheritable(handle, cleanup), *filter(None, startup.streams)]
+            values = {_HANDLE_LIST: (c_void_p * len(handles))(*handles), _JOB_LIST: self._handle}
+            startup.attributes = _attribute_list(values, cleanup)
+
+            line = ctypes.create_unicode_buffer(
+                subprocess.list2cmdline([*command, str(handles[0])])
+            )
+            variables = "".join(f"{name}={value}\0" for name, value in sorted(environment.items()))
+            flags = _NEW_PROCESS_GROUP | _UNICODE_ENVIRONMENT | _EXTENDED_STARTUPINFO
+            settings = True, flags, ctypes.create_unicode_buffer(variables), None, byref(startup)
+            process = Process()
+            _call("CreateProcessW", None, line, None, None, *settings, byref(process))
+            return process
 
     def kill(self) -> None:
         """Kill all the processes, and wait until they are gone."""

@@ -12,15 +12,13 @@ import os
 import select
 import signal
 import socket
-import subprocess
 import sys
 import threading
 from collections.abc import Callable
 from contextlib import ExitStack, closing, suppress
 from multiprocessing import spawn
-from typing import Any
 
-from .win32 import JobObject
+from .win32 import JobObject, Process
 
 if sys.platform == "win32":
     import msvcrt
@@ -74,10 +72,11 @@ class ProcessTree:
             self.channel, channel = map(cleanup.enter_context, socket_pair())
             self.control, control = map(cleanup.enter_context, socket_pair())
             self._job = cleanup.enter_context(closing(JobObject()))
-            self._child = _start_python(arguments, environment, receipt)
-            cleanup.callback(self._child.kill)
-            self._job.add(self._child.pid)
-            _send_sockets(self._child, channel, control)  # the child waits for these
+            reader, writer = os.pipe()
+            with open(reader, "rb"), open(writer, "wb") as stdin:
+                self._child = _start_python(self._job, arguments, environment, reader, receipt)
+                cleanup.callback(self._child.close)
+                stdin.write(_shared_sockets(self._child.pid, channel, control))
             self._watcher = threading.Thread(
                 target=self._report_exit, args=[control], name="child watcher", daemon=True
             )
@@ -106,29 +105,25 @@ class ProcessTree:
 
 
 def _start_python(
-    arguments: list[str], environment: dict[str, str], receipt: int
-) -> subprocess.Popen[bytes]:
+    job: JobObject, arguments: list[str], environment: dict[str, str], stdin: int, receipt: int
+) -> Process:
     python = os.fsdecode(spawn.get_executable())
     base = getattr(sys, "_base_executable", python)
     if python == sys.executable != base:
-        # A virtual environment's python.exe is a launcher, which could start the interpreter
-        # before it is in the job object. multiprocessing skips the launcher in the same way.
+        # A virtual environment's python.exe is a launcher, but sharing a socket takes the
+        # interpreter's own ID. multiprocessing skips the launcher in the same way.
         python, environment = base, environment | {"__PYVENV_LAUNCHER__": python}
-    options: dict[str, Any] = {"stdin": subprocess.PIPE, "env": environment}
     if sys.platform == "win32":
-        os.set_inheritable(receipt, True)
-        receipt = msvcrt.get_osfhandle(receipt)
-        options["startupinfo"] = subprocess.STARTUPINFO(lpAttributeList={"handle_list": [receipt]})
-        # Ctrl-C must not reach the programs that handlers run.
-        options["creationflags"] = subprocess.CREATE_NEW_PROCESS_GROUP
-    return subprocess.Popen([python, *arguments, str(receipt)], **options)
+        stdin, receipt = map(msvcrt.get_osfhandle, [stdin, receipt])
+    return job.start([python, *arguments], environment, stdin, receipt)
 
 
-def _send_sockets(child: subprocess.Popen[bytes], *sockets: socket.socket) -> None:
+def _shared_sockets(pid: int, *sockets: socket.socket) -> bytes:
     """Sockets cannot be inherited reliably. If this fails, the child exits and is replaced."""
-    if sys.platform == "win32" and child.stdin:
-        with suppress(OSError), child.stdin:
-            child.stdin.write(marshal.dumps([each.share(child.pid) for each in sockets]))
+    if sys.platform == "win32":
+        with suppress(OSError):
+            return marshal.dumps([each.share(pid) for each in sockets])
+    return b""
 
 
 # The remaining functions run in the child.
