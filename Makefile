@@ -200,7 +200,7 @@ test-oldest-libraries: venv
 # Windows Python under Wine. It needs micromamba, and 1 GB in build/wine.
 test-windows: venv
 	$(PY) $(INSTALL_PACKAGES) wine
-	$(PY) -m tests.harness.wine $(PY) -m pytest -n 4 --dist worksteal tests/python/windows $(OPTIONS)
+	$(PY) -m tests.harness.wine $(PY) -m pytest -n 3 --dist worksteal tests/python/windows $(OPTIONS)
 
 # The SQL suites on every supported version, the version-dependent Python tests on the newest
 # PostgreSQL, the slow upgrade scenarios that `make test-all` omits, and the check that the network

@@ -29,6 +29,13 @@ EXTRAS = "[django,postgres,reload,tasks,web]"
 # pip evaluates environment markers for the host, even when it downloads for another platform.
 CONDITIONAL_PACKAGES = ["colorama", "django-tasks", "tzdata"]
 
+_DISABLED = [
+    "explorer.exe",  # would keep open the pipe of the test that started it
+    "mscoree",  # would download Mono
+    "mshtml",  # would download Gecko
+    "winedbg.exe",  # would start after a crash
+    "winemenubuilder.exe",  # would change the developer's desktop menus
+]
 _PIP = [sys.executable, "-m", "pip", "--quiet"]
 _INSTALL = ["wine", "python", "-m", "pip", "--isolated", "install", "--no-compile", "--no-index"]
 
@@ -40,8 +47,7 @@ def environment() -> dict[str, str]:
         "LC_ALL": "C.UTF-8",
         "WINEARCH": "win64",
         "WINEDEBUG": "-all",
-        # No downloads of Mono and Gecko, no desktop menu entries, and no debugger after a crash.
-        "WINEDLLOVERRIDES": "mscoree,mshtml,winemenubuilder.exe,winedbg.exe=",
+        "WINEDLLOVERRIDES": ",".join(_DISABLED) + "=",
         "WINEPATH": r"C:\venv\Scripts;C:\py;C:\py\Library\bin",
         "WINEPREFIX": str(PREFIX),
     }

@@ -52,6 +52,7 @@ class Program:
 
     def finish(self, status: int = 0, timeout_s: float = 120) -> str:
         self._reader.join(timeout_s)
+        assert not self._reader.is_alive(), "the program or one of its children is still running"
         assert self._process.wait(10) == status, self.output
         return self.output
 

@@ -105,7 +105,7 @@ def test_the_dashboard_shows_jobs_and_pauses_a_queue(windows: Windows, url: str)
         for path in set(re.findall(r'(?:href|src)="([^":#]+)"', overview)):
             assert client.get(path.replace("&amp;", "&")).status_code == 200, path
         assert "31337" in client.get("/jobs?queue=emails").text
-        client.post("/pause", data={"queue": "emails"}, headers={"Origin": link[1]})
+        client.post("/pause?queue=emails", headers={"Origin": link[1]})
     server.press_ctrl_c()
     assert "Traceback" not in server.finish()
     assert "paused" in windows.cmd("alkstore stats")
