@@ -30,7 +30,7 @@ EXTRAS = "[django,postgres,reload,tasks,web]"
 CONDITIONAL_PACKAGES = ["colorama", "django-tasks", "tzdata"]
 
 _DISABLED = [
-    "explorer.exe",  # would keep open the pipe of the test that started it
+    "explorer.exe",  # the desktop
     "mscoree",  # would download Mono
     "mshtml",  # would download Gecko
     "winedbg.exe",  # would start after a crash
@@ -42,7 +42,8 @@ _INSTALL = ["wine", "python", "-m", "pip", "--isolated", "install", "--no-compil
 
 def environment() -> dict[str, str]:
     """Return the environment for Wine's programs, without the host's settings or display."""
-    hidden = ("ALKSTORE_", "DISPLAY", "PG", "PYTHON", "WAYLAND_DISPLAY", "WINE")
+    # Debian's Wine looks for its server in TMPDIR, which pytest changes.
+    hidden = ("ALKSTORE_", "DISPLAY", "PG", "PYTHON", "TMPDIR", "WAYLAND_DISPLAY", "WINE")
     return {name: value for name, value in os.environ.items() if not name.startswith(hidden)} | {
         "LC_ALL": "C.UTF-8",
         "WINEARCH": "win64",
@@ -72,7 +73,7 @@ def _server() -> Iterator[None]:
     PREFIX.mkdir(exist_ok=True)
     try:
         with (PREFIX / "services.log").open("w") as log:
-            for command in (["wineserver", "--persistent"], ["wine", "wineboot", "--init"]):
+            for command in (["wineserver", "--persistent"], ["wine", "cmd", "/c", "exit"]):
                 subprocess.run(command, env=environment(), stdout=log, stderr=log, check=True)
         yield
     finally:
