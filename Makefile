@@ -198,9 +198,10 @@ test-oldest-libraries: venv
 	PYTHONPATH=$(CURDIR)/build/oldest:$(CURDIR)/python $(PYTEST) tests/python/tasks tests/python/runner/test_calendars.py
 
 # Windows Python under Wine. It needs micromamba, and 1 GB in build/wine.
+# With loadgroup, the four long tests that come first go to different processes.
 test-windows: venv
 	$(PY) $(INSTALL_PACKAGES) wine
-	$(PY) -m tests.harness.wine $(PY) -m pytest -n 3 --dist worksteal tests/python/windows $(OPTIONS)
+	$(PY) -m tests.harness.wine $(PY) -m pytest -n 4 --dist loadgroup tests/python/windows $(OPTIONS)
 
 # The SQL suites on every supported version, the version-dependent Python tests on the newest
 # PostgreSQL, the slow upgrade scenarios that `make test-all` omits, and the check that the network

@@ -89,9 +89,17 @@ def _add_missing_dll() -> None:
         _run("ld", "-m", "i386pep", "--shared", "-e", "0", "-o", dll, definition)
 
 
-def _install_python() -> None:
-    _run("wine", "winecfg", "-v", "win10")
+def _create_prefix() -> None:
+    shutil.rmtree(PREFIX, ignore_errors=True)
+    with _server():
+        _run("wine", "winecfg", "-v", "win10")
+        # Every stat() queries the mount manager. Disabling it saves a third of Python's start-up.
+        service = r"HKLM\System\CurrentControlSet\Services\MountMgr"
+        _run("wine", "reg", "add", service, "/v", "Start", "/t", "REG_DWORD", "/d", "4", "/f")
     _add_missing_dll()
+
+
+def _install_python() -> None:
     create = ["micromamba", "create", "--yes", "--platform=win-64", "--prefix", DRIVE_C / "py"]
     _run(*create, "--override-channels", "--channel=conda-forge", f"python={PYTHON_VERSION}")
     _run("wine", r"C:\py\python.exe", "-m", "venv", r"C:\venv")
@@ -125,7 +133,7 @@ def main(command: list[str]) -> int:
         is_new = not (stamp.exists() and stamp.read_text() == recipe)
         if is_new:
             print(f"Installing Windows Python {PYTHON_VERSION} in {PREFIX}", flush=True)
-            shutil.rmtree(PREFIX, ignore_errors=True)
+            _create_prefix()
         with _server():
             if is_new:
                 _install_python()

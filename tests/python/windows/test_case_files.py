@@ -1,4 +1,4 @@
-"""Runs the unittest classes of the *_cases.py files in Windows Python."""
+"""Runs each unittest class of the *_cases.py files in Windows Python."""
 
 from __future__ import annotations
 
@@ -6,18 +6,19 @@ import re
 import shutil
 from pathlib import Path
 
+import pytest
+
 from tests.python.windows.conftest import Windows
 
+CLASSES = [
+    pytest.param(file, name, id=f"{file.stem}.{name}")
+    for file in sorted(Path(__file__).parent.glob("*_cases.py"))
+    for name in re.findall(r"^class (\w+)\(.*TestCase\):", file.read_text(), re.MULTILINE)
+]
 
-def test_the_cases_pass(windows: Windows, empty_pg_url: str) -> None:
-    # The classes are the longest tests, so they all start at once.
-    programs = []
-    for file in Path(__file__).parent.glob("*_cases.py"):
-        shutil.copy(file, windows.folder)
-        names = re.findall(r"^class (\w+)\(.*TestCase\):", file.read_text(), re.MULTILINE)
-        assert names, file
-        for name in names:
-            programs.append(windows.start("python", file.name, "-v", name, PG_URL=empty_pg_url))
-    assert programs
-    for program in programs:
-        assert re.search(r"Ran [1-9]\d* tests? in .*\n\nOK\n", program.finish(timeout_s=900))
+
+@pytest.mark.parametrize(("file", "name"), CLASSES)
+def test_the_cases_pass(windows: Windows, empty_pg_url: str, file: Path, name: str) -> None:
+    shutil.copy(file, windows.folder)
+    cases = windows.start("python", file.name, "--verbose", name, PG_URL=empty_pg_url)
+    assert re.search(r"Ran [1-9]\d* tests? in .*\n\nOK\n", cases.finish(timeout_s=900))
