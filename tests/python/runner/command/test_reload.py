@@ -3,14 +3,15 @@
 import re
 import signal
 
+from tests.harness.processes import is_alive
 from tests.python.helpers.waiting import until
-from tests.python.helpers.worker_command import SHOP, is_running
+from tests.python.helpers.worker_command import SHOP
 
 
 def has_ended(worker):
     pids = re.findall(r"(?:from|in) (\d+)", worker.output)
     assert pids
-    return not any(is_running(int(pid)) for pid in pids)
+    return not any(is_alive(int(pid)) for pid in pids)
 
 
 def test_a_change_restarts_the_worker_gracefully_even_after_a_syntax_error(project):
@@ -49,6 +50,21 @@ def test_a_second_signal_reaches_the_worker(project):
 def test_the_worker_ends_when_the_supervisor_is_killed(project):
     project.enqueue("pool")
     worker = project.start("--reload", "--drain-s", "1h")
+    worker.wait_for("blocked")
+    worker.process.kill()
+    until(lambda: has_ended(worker))
+
+
+def test_an_orphaned_worker_ends_although_it_ignores_signals(project):
+    project.write(
+        "import os, signal, time\n"
+        "from alkstore.runner import reload\n"
+        "reload._EXIT_TIMEOUT_S = 0.1\n"
+        "signal.signal(signal.SIGTERM, signal.SIG_IGN)\n"
+        "print(f'blocked in {os.getpid()}', flush=True)\n"
+        "time.sleep(120)\n"
+    )
+    worker = project.start("--reload")
     worker.wait_for("blocked")
     worker.process.kill()
     until(lambda: has_ended(worker))
