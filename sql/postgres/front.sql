@@ -6,7 +6,7 @@
 -- Names, arguments and types are read from the shard's catalog. This file defines only which shard each call goes to, and which
 -- queue it notifies. The router must have a PL/Proxy foreign server named `alkstore`, whose options p0, p1 and so on are the
 -- shards. The printed script is one transaction, and must be run by a superuser. Run the pipeline again after adding a shard or
--- upgrading the shards.
+-- upgrading the shards. The files in front/ add what is needed to spread a queue's tenants over the shards.
 \set QUIET on
 \set ON_ERROR_STOP on
 \pset format unaligned
@@ -54,8 +54,12 @@ END $$;
 
 -- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
 CREATE TABLE IF NOT EXISTS alkstore._setting (name text COLLATE "C" PRIMARY KEY, value bigint NOT NULL);
+$script$;
 
--- Lists a shard's queues and streams, each with the name that selects its shard. For a tenant's queue, that is the base queue.
+\ir front/placement.sql
+
+SELECT $script$
+-- Lists a shard's queues and streams, each with the name that selects its home shard. For a tenant's queue, that is the base queue.
 DROP FUNCTION IF EXISTS alkstore_front.names(integer);
 CREATE FUNCTION alkstore_front.names(shard integer, OUT name text, OUT route text) RETURNS SETOF record LANGUAGE plproxy
 AS $$
@@ -77,7 +81,7 @@ $$;
 
 DO $$
 DECLARE
-  range CONSTANT bigint := 1e14;  -- keeps the IDs of up to 90 shards below 2^53, so they are exact in JavaScript
+  range CONSTANT bigint := alkstore_front.id_range();
   shards text[] := ARRAY(
     SELECT o.option_value FROM pg_foreign_server s, pg_options_to_table(s.srvoptions) o
     WHERE s.srvname = 'alkstore' AND o.option_name ~ '^p(artition_)?[0-9]+$');
@@ -125,6 +129,9 @@ BEGIN
         MESSAGE = format('invalid_name: %%L is routed to shard %%s, but the router has shards 0 to %1$s', name, coalesce(shard::text, 'NULL')),
         HINT = 'Add the shard and run front.sql again, or correct alkstore_front.shard.';
     END $body$ $f$, cardinality(shards) - 1);
+  EXECUTE format(
+    'CREATE OR REPLACE FUNCTION alkstore_front.shards() RETURNS integer[] STABLE RETURN %L::integer[]',
+    ARRAY(SELECT generate_series(0, cardinality(shards) - 1)));
   FOR stray IN
     SELECT s, n.name FROM generate_series(0, cardinality(shards) - 1) s, alkstore_front.names(s) n
     WHERE (alkstore_front.shard(n.route) BETWEEN 0 AND cardinality(shards) - 1) IS NOT TRUE
@@ -190,7 +197,7 @@ $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.check_calendar(text, text, timestamptz[], text) RETURNS boolean LANGUAGE plproxy
 AS $$
-  CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(coalesce(split_part($1, '/tenant=', 1), ''));
+  CLUSTER 'alkstore'; RUN ON alkstore_front.queue_shard($1);
   SELECT alkstore._check_calendar($2, $3, $4) IS NULL;
 $$;
 
@@ -210,8 +217,8 @@ DECLARE
 BEGIN
   IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
     SELECT FROM alkstore.schedules s
-    WHERE s.name = move_calendar.name AND alkstore_front.shard(split_part(s.queue, '/tenant=', 1))
-      IS DISTINCT FROM alkstore_front.shard(split_part(move_calendar.queue, '/tenant=', 1)))
+    WHERE s.name = move_calendar.name AND alkstore_front.shard(alkstore_front.route(s.queue))
+      IS DISTINCT FROM alkstore_front.shard(alkstore_front.route(move_calendar.queue)))
   THEN
     RETURN run_times;
   END IF;
@@ -240,7 +247,7 @@ $$;
 CREATE OR REPLACE FUNCTION alkstore_front.wake_freed(queue text) RETURNS text LANGUAGE plpgsql
 AS $$
 BEGIN
-  IF strpos(queue, '/tenant=') > 0 THEN
+  IF strpos(queue, '/tenant=') > 0 AND NOT alkstore_front.is_spread(split_part(queue, '/tenant=', 1)) THEN
     PERFORM alkstore._wake(split_part(queue, '/tenant=', 1)) WHERE alkstore_front.shares_slots(queue);
   END IF;
   RETURN alkstore._wake(queue);
@@ -303,6 +310,10 @@ CROSS JOIN format('%s.%I', CASE c.relkind WHEN 'v' THEN 'alkstore_front' ELSE 'a
 WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('c', 'v') AND c.relname !~ '^_(?!jobs_by_|postponed_)'
 GROUP BY t.name ORDER BY t.name;
 
+\ir front/spread_calls.sql
+\ir front/spread_views.sql
+\ir front/spread_tenants.sql
+
 -- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
 -- accepts a payload of any type, sends wake-up notifications and preserves error messages. This is its format() template, whose
 -- arguments are the name, the parameters, the result type, a variable declaration and the statements.
@@ -322,7 +333,9 @@ END $$;$outer$ AS outer \gset
 
 -- Each public view, and each private one that the package reads, returns the rows of all shards. The doctor view also keeps its ORDER BY.
 SELECT format(
-  $view$
+  CASE WHEN m.query IS NULL THEN '' ELSE $view$
+CREATE OR REPLACE FUNCTION alkstore_front.on_shard_%1$s(integer) RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
+AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT %2$s FROM alkstore.%1$I; $$;$view$ END || $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT %2$s FROM alkstore.%1$I; $$;%3$s
 CREATE OR REPLACE VIEW alkstore.%1$I AS SELECT * FROM alkstore_front.view_%1$s() f%5$s;
@@ -331,16 +344,21 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
   (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_catalog.pg_attribute a WHERE a.attrelid = v.oid),
   format(
     :'outer', 'alkstore_front.view_' || v.relname, '', 'SETOF alkstore_front.' || v.relname, '',
-    format('RETURN QUERY SELECT * FROM alkstore_front.%I()', v.relname)),
+    format(
+      CASE WHEN m.always THEN 'RETURN QUERY ' || m.query ELSE concat(
+        E'IF EXISTS (TABLE alkstore_front.spread_queues) THEN\n    RETURN QUERY ' || m.query || E';\n    RETURN;\n  END IF;\n  ',
+        'RETURN QUERY SELECT * FROM %1$s') END,
+      format('alkstore_front.%I() f', v.relname), format('unnest(alkstore_front.shards()) shard, alkstore_front.on_shard_%s(shard) f', v.relname))),
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
-FROM pg_catalog.pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_|postponed_)'
+FROM pg_catalog.pg_class v, jsonb_to_record(:'spread_views'::jsonb -> v.relname::text) m (always boolean, query text)
+WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_|postponed_)'
 ORDER BY v.relname;
 
 -- The router evaluates this view itself, because a worker's queues can be on several shards.
 SELECT 'CREATE OR REPLACE VIEW alkstore._held_queues AS' || pg_get_viewdef('alkstore._held_queues'::regclass);
 
--- The calls. Each wrapper has up to four steps: reject a write in a read-only transaction, call the inner function, send a
--- wake-up notification, and return the result.
+-- The calls. Each wrapper has up to five steps: reject a write in a read-only transaction, reject what cannot hold across shards,
+-- call the inner function, send a wake-up notification, and return the result.
 WITH call AS (
   SELECT
     p.proname AS name, pg_get_function_arguments(p.oid) AS arguments, pg_get_function_result(p.oid) AS result,
@@ -353,17 +371,20 @@ WITH call AS (
        format(CASE WHEN a.type = 'anycompatible'::regtype THEN 'CASE WHEN $%1$s IS NOT NULL THEN format(''%%s'', $%1$s) END' ELSE '$%s' END, a.n),
        ', ' ORDER BY a.n))
      FROM unnest(p.proargtypes) WITH ORDINALITY a (type, n)) AS inner_call,
-    -- The name that selects the shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue, and
-    -- a tenant's queue with its base queue. Streams and locks have no tenants.
+    p.pronargs, s.test AS spread_test, s.statements AS spread_statements,
+    -- The shard, or NULL to run on all shards. Schedules and check-ins are stored with their queue. Streams and locks have no
+    -- tenants, and an outbox is never spread. A NULL name is routed like the empty one, so that a shard rejects it as usual.
     CASE
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'trigger_run', 'pause_schedule', 'resume_schedule',
         'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
-      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'split_part(queue, ''/tenant='', 1)'
-      WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN '''__alkstore_scheduler'''
-      WHEN p.proargnames[1] = 'outbox' THEN '''__alkstore_outbox_'' || split_part($1, ''/tenant='', 1)'
-      WHEN p.proargnames[1] = 'queue' THEN 'split_part($1, ''/tenant='', 1)'
-      ELSE '$1'
+      WHEN p.proname = 'erase_tenant' THEN 'erasure_shard($1)'
+      WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'queue_shard(queue)'
+      WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN 'checked_shard(''__alkstore_scheduler'')'
+      WHEN p.proargnames[1] = 'outbox' THEN 'queue_shard(''__alkstore_outbox_'' || $1)'
+      WHEN p.proargnames[1:2] = '{queue,job_id}' THEN 'job_shard($1, $2)'
+      WHEN p.proargnames[1] = 'queue' THEN 'queue_shard($1)'
+      ELSE 'checked_shard(coalesce($1, ''''))'
     END AS route,
     -- The queue to notify. Listeners connect to the router and do not receive the shards' notifications. Calls that end a job
     -- also notify, because the next job with its serial_key may have become ready, or a slot of a concurrency limit free.
@@ -374,7 +395,7 @@ WITH call AS (
       WHEN p.proname IN ('outbox_enqueue', 'outbox_cancel', 'outbox_sweep_expired') THEN '''__alkstore_outbox_'' || $1'
       WHEN p.proname IN ('publish', 'publish_batch') THEN '''__alkstore_stream_'' || $1'
     END AS wakes
-  FROM pg_catalog.pg_proc p
+  FROM pg_catalog.pg_proc p, jsonb_to_record(:'spread_calls'::jsonb -> p.proname::text) s (test text, statements text)
   WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|(revoke_all|version|wake_channel|mute|notify|(set_)?notify_default)$)'
 )
 SELECT
@@ -382,9 +403,11 @@ SELECT
     E'\nCREATE OR REPLACE FUNCTION alkstore_front.%1$I(%2$s) RETURNS %3$s LANGUAGE plproxy\n'
     'AS $$ CLUSTER ''alkstore''; RUN ON %4$s; TARGET alkstore.%1$I; $$;',
     c.name, c.sent, CASE WHEN c.route IS NULL AND c.shape <> 'set' THEN 'SETOF ' ELSE '' END || c.result,
-    -- A NULL name is routed like the empty one, so that a shard rejects it with the usual error.
-    CASE c.name WHEN 'erase_tenant' THEN 'alkstore_front.erasure_shard($1)'
-      ELSE coalesce('alkstore_front.checked_shard(coalesce(' || c.route || ', ''''))', 'ALL') END)
+    coalesce('alkstore_front.' || c.route, 'ALL'))
+  || CASE WHEN c.spread_test IS NULL THEN '' ELSE format(
+    E'\nCREATE OR REPLACE FUNCTION alkstore_front.on_shard_%1$s(integer, %2$s) RETURNS %3$s LANGUAGE plproxy\n'
+    'AS $$ CLUSTER ''alkstore''; RUN ON $1; SELECT * FROM alkstore.%1$I(%4$s); $$;',
+    c.name, c.sent, c.result, (SELECT string_agg('$' || n + 1, ', ' ORDER BY n) FROM generate_series(1, c.pronargs) n)) END
   || format(
     :'outer', 'alkstore.' || c.name, c.arguments, c.result, CASE c.shape WHEN 'value' THEN format('answer %s;', c.result) END,
     concat_ws(
@@ -394,7 +417,19 @@ SELECT
         $$IF current_setting('transaction_read_only')::boolean THEN
     RAISE read_only_sql_transaction USING MESSAGE = 'cannot make this call in a read-only transaction';
   END IF$$ END,
-      format(
+      CASE
+        WHEN c.name = 'set_dead_notice' THEN 'PERFORM alkstore_front.check_notice_queue(queue, notice_queue)'
+        WHEN c.name IN ('set_limit', 'set_shared_limit') THEN format($$IF coalesce(concurrency, rate) IS NOT NULL AND alkstore_front.%s(queue) THEN
+    RAISE EXCEPTION 'invalid_option: %% is spread over several shards, which cannot share a limit', quote_literal(queue)
+      USING ERRCODE = 'AK003', HINT = 'Limit each tenant instead, or use a queue that is not spread.';
+  END IF$$, CASE c.name WHEN 'set_limit' THEN 'is_everywhere' ELSE 'is_spread' END)
+      END,
+      CASE WHEN c.spread_test IS NULL THEN '' ELSE format(
+        E'IF alkstore_front.%s(queue) THEN\n    %s;\n  ELSE\n    ', c.spread_test,
+        format(
+          c.spread_statements, replace(c.inner_call, '.' || c.name || '(', '.on_shard_' || c.name || '(shard, '),
+          CASE c.pronargs WHEN 1 THEN 'NULL' ELSE '$2' END)) END
+      || format(
         CASE
           -- Changing a schedule's queue may move it to another shard. An interval keeps its next run time, or the earlier one of a
           -- calendar that it replaces, and is removed from the old shard last. For a calendar, see move_calendar. The advisory
@@ -423,15 +458,6 @@ SELECT
   answer := (SELECT bool_or(a) FROM %s a)$$
           WHEN c.name IN ('fire_schedules', 'trigger_schedule', 'trigger_run') THEN $$RETURN QUERY SELECT f.* FROM %s f WHERE alkstore._wake(f.queue) IS NOT NULL
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
-          -- A notice is enqueued on the shard of its dead job, where no worker would look for a queue of another shard.
-          WHEN c.name = 'set_dead_notice' THEN $$IF notice_queue IS NOT NULL
-    AND alkstore_front.shard(split_part(alkstore._check_public_name('notice_queue', notice_queue), '/tenant=', 1))
-      <> alkstore_front.shard(split_part(queue, '/tenant=', 1))
-  THEN
-    RAISE EXCEPTION 'invalid_option: notice_queue must be on the same shard as queue'
-      USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';
-  END IF;
-  answer := %s$$
           WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
     USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
           WHEN c.name = 'get_status' THEN $$IF queue IS NULL THEN
@@ -446,6 +472,7 @@ SELECT
           WHEN c.shape = 'record' THEN 'SELECT * FROM %s INTO ' || c.outputs
           WHEN c.shape = 'void' THEN 'PERFORM FROM %s'
         END, c.inner_call, c.name),
+      CASE WHEN c.spread_test IS NOT NULL THEN 'END IF' END,
       CASE WHEN c.name ~ '^(ack|retry|release|fail|cancel|settle|sweep)' THEN 'PERFORM alkstore_front.wake_freed('
         ELSE 'PERFORM alkstore._wake(' END || c.wakes || ')' || CASE
         WHEN c.name ~ 'sweep_expired$' THEN ' WHERE expired > 0'

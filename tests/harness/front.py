@@ -40,7 +40,7 @@ def configure_shards(front: str, shards: Sequence[str]) -> None:
 def make(front: str, shards: Sequence[str]) -> None:
     """Turn the database at `front` into a router, using SQL generated on the first shard."""
     configure_shards(front, shards)
-    psql(front, psql(shards[0], GENERATOR.read_text()))
+    psql(front, psql(shards[0], f"\\i '{GENERATOR}'"))
 
 
 def shards_of(url: str) -> list[str]:

@@ -637,7 +637,7 @@ def install_router(release: str, router: str, *shards: str) -> None:
         rows(shard, releases.installer(release, "postgres"))
     front.configure_shards(router, list(shards))
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
-    front.psql(router, front.psql(shards[0], generator.read_text()))
+    front.psql(router, front.psql(shards[0], f"\\i '{generator}'"))
 
 
 def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(

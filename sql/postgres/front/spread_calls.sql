@@ -1,0 +1,126 @@
+-- Part of front.sql. Defines the calls that use several shards when their queue is spread (placement.sql).
+SELECT $script$
+CREATE OR REPLACE FUNCTION alkstore_front.ping() RETURNS SETOF boolean LANGUAGE plproxy AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT true; $$;
+
+-- Returns the order in which to change a copied setting. It fails before anything is changed if a shard is down. The views show
+-- the home shard's settings, so that shard is last: a worker then repeats a change that was interrupted.
+CREATE OR REPLACE FUNCTION alkstore_front.begin_change(queue text) RETURNS integer[] LANGUAGE plpgsql
+AS $$
+DECLARE
+  home integer := alkstore_front.queue_shard(queue);
+BEGIN
+  PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.settings ' || split_part(queue, '/tenant=', 1), 0));
+  PERFORM FROM alkstore_front.ping();
+  RETURN array_remove(alkstore_front.shards(), home) || home;
+END $$;
+
+-- A shard that drops packets fails only after a timeout. The session then skips it for ten times as long, up to a minute, so that
+-- a worker spends most of its time on the other shards.
+CREATE OR REPLACE FUNCTION alkstore_front.begin_visit(shard integer) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF nullif(current_setting('alkstore._skip_shard_' || shard, true), '')::timestamptz > clock_timestamp() THEN
+    RAISE connection_failure USING MESSAGE = format('shard %s timed out a moment ago', shard);
+  END IF;
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.skip_shard(shard integer, queue text, took interval, error text) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF took > interval '1 second' THEN
+    PERFORM set_config('alkstore._skip_shard_' || shard, (clock_timestamp() + least(10 * took, interval '1 minute'))::text, false);
+  END IF;
+  RAISE WARNING 'shard % is unreachable, so queue % is served only from the other shards', shard, quote_literal(split_part(queue, '/tenant=', 1))
+    USING ERRCODE = '01AK1', DETAIL = error;
+END $$;
+
+-- purge_history takes one shard after another, for the same reason as erase_tenant.
+CREATE TABLE IF NOT EXISTS alkstore_front.purge (
+  queue text COLLATE "C", older_than_s bigint, shard integer NOT NULL, saved_at timestamptz NOT NULL, PRIMARY KEY (queue, older_than_s));
+
+CREATE OR REPLACE FUNCTION alkstore_front.purge_in_order(name text, age_s bigint, n bigint, OUT deleted bigint, OUT done boolean)
+LANGUAGE plpgsql
+AS $$
+DECLARE
+  first integer;
+  step record;
+BEGIN
+  deleted := 0;
+  done := false;
+  IF NOT pg_try_advisory_xact_lock(hashtextextended('alkstore.purge_history ' || age_s || ' ' || name, 0)) THEN
+    RETURN;
+  END IF;
+  DELETE FROM alkstore_front.purge p WHERE p.queue = name AND p.older_than_s = age_s
+  RETURNING CASE WHEN p.saved_at >= alkstore._now() - interval '1 hour' THEN p.shard END INTO first;
+  FOR reached IN coalesce(first, 0) .. cardinality(alkstore_front.shards()) - 1 LOOP
+    SELECT * INTO step FROM alkstore_front.on_shard_purge_history(reached, name, age_s, coalesce(n, 1000) - deleted);
+    deleted := deleted + step.deleted;
+    IF NOT step.done THEN
+      INSERT INTO alkstore_front.purge VALUES (name, age_s, reached, alkstore._now());
+      RETURN;
+    END IF;
+  END LOOP;
+  done := true;
+END $$;
+$script$;
+
+-- A format() template that runs statements for each shard that is reachable, and fails if none is. Its arguments are the sort key
+-- of the shard `s`, and the statements.
+SELECT $visit$<<visit>> DECLARE
+      shard integer;
+      failures integer := 0;
+      started_at timestamptz;
+    BEGIN
+      FOREACH shard IN ARRAY ARRAY(SELECT s FROM unnest(alkstore_front.shards()) s ORDER BY %s) LOOP
+        BEGIN
+          started_at := clock_timestamp();
+          PERFORM alkstore_front.begin_visit(shard);
+          %s;
+        EXCEPTION WHEN internal_error OR connection_exception OR admin_shutdown OR crash_shutdown OR cannot_connect_now THEN
+          failures := failures + 1;
+          IF failures = cardinality(alkstore_front.shards()) THEN
+            RAISE;
+          END IF;
+          PERFORM alkstore_front.skip_shard(shard, queue, clock_timestamp() - started_at, SQLERRM);
+        END;
+      END LOOP;
+    END$visit$ AS visit,
+  'answer := (SELECT bool_or(%s) FROM unnest(alkstore_front.begin_change(queue)) shard)' AS change \gset
+
+-- If the function `test` is true for a call's queue, its wrapper runs these statements instead of calling one shard. In them, %s
+-- stands for the same call on the shard `shard`, and %2$s for its second argument, or NULL if it has none.
+SELECT jsonb_object_agg(name, jsonb_build_object('test', c.test, 'statements', c.statements)) AS spread_calls
+FROM (VALUES
+  ('{pause,resume,set_history,set_dead_notice}'::text[], 'has_copied_settings', :'change'),
+  ('{set_limit}', 'has_copied_limits', :'change'),
+  ('{purge_history}', 'has_copied_settings', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
+  ('{active_tenants}', 'is_spread', $$DECLARE names text[]; BEGIN
+    $$ || format(:'visit', 's', 'names := names || ARRAY(SELECT * FROM %s)') || $$;
+    RETURN QUERY SELECT DISTINCT t COLLATE "C" FROM unnest(names) t ORDER BY 1 LIMIT n;
+    END$$),
+  -- The shards share the batch size. A shard is finished once both of its counts stay below the size that it was given.
+  ('{sweep_expired}', 'has_copied_settings', $$DECLARE size bigint := %2$s; room bigint; step record; BEGIN
+    expired := 0;
+    pruned := 0;
+    $$ || format(:'visit', 'random()', $$LOOP
+            room := size - greatest(expired, pruned);
+            SELECT * INTO step FROM alkstore_front.on_shard_sweep_expired(shard, queue, room);
+            expired := expired + step.expired;
+            pruned := pruned + step.pruned;
+            EXIT visit WHEN size IN (expired, pruned);
+            EXIT WHEN room IS NULL OR room > greatest(step.expired, step.pruned);
+          END LOOP$$) || '; END'),
+  -- Every shard must know the worker, for doctor, and sample its backlog. Only the first one counts the outcomes.
+  ('{check_in}', 'is_spread', format(:'visit', 's <> alkstore_front.queue_shard(queue), s', $$PERFORM FROM %s;
+          SELECT NULL, NULL, NULL, NULL, NULL INTO done, retried, failed, waited, took$$)),
+  -- A claim of notices takes them from one shard, so that a job that must run alone is not combined with another shard's jobs.
+  ('{claim,claim_with_capacity,claim_with_key_prefetch}', 'is_everywhere',
+    format(:'visit', 'random()', 'RETURN QUERY SELECT * FROM %s; EXIT WHEN FOUND')),
+  ('{find_claims}', 'is_everywhere', format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
+  ('{next_due}', 'is_everywhere', format(:'visit', 's', 'answer := least(answer, %s)')),
+  -- Each shard gets the whole batch, and rejects the jobs of the others.
+  ('{ack_batch}', 'is_everywhere', 'answer := (SELECT sum(%s) FROM alkstore_front.job_shards(queue, job_ids) shard)'),
+  ('{settle_batch}', 'is_everywhere', $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
+    FROM alkstore_front.job_shards(queue, job_ids) shard, %s WITH ORDINALITY r
+    WHERE alkstore_front.job_shard(queue, r.job_id) = shard ORDER BY r.ordinality$$)
+) c (names, test, statements), unnest(c.names) name \gset

@@ -1,0 +1,289 @@
+"""The SQL calls and views of a queue whose tenants are spread over a router's shards."""
+
+from __future__ import annotations
+
+import subprocess
+from collections.abc import Callable, Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import contextmanager
+from typing import Any
+
+import psycopg
+import pytest
+from psycopg.errors import ConnectionFailure, ObjectNotInPrerequisiteState
+
+import alkstore
+from tests.harness import front
+from tests.harness.front import rows
+from tests.python.helpers.clock import Clock
+from tests.python.helpers.outage import outage
+from tests.python.helpers.roles import Roles
+from tests.python.helpers.waiting import until
+
+Select = Callable[[str], list[Any]]
+
+TENANTS = NEAR, FAR = "b/tenant=x", "b/tenant=v"  # on shard 0, which is the home of b, and on 1
+NOTICES = "b/tenant=__alkstore_notices"
+SPREAD = "alkstore_front.spread_tenants('b')"
+GATHER = "alkstore_front.gather_tenants('b')"
+SETTINGS = (
+    f"pause('b'), set_history('b', 60), set_dead_notice('b', '{NOTICES}'),"
+    " set_limit('b/tenant=', 2, 3, 4)"
+)
+STORED = """
+    SELECT paused, history_s, notice_queue, concurrency, rate, per_s FROM alkstore.queue_stats
+    FULL JOIN alkstore.queue_settings ON true FULL JOIN alkstore.limits ON true"""
+
+
+@contextmanager
+def session(url: str, warnings: list[Any] | None = None) -> Iterator[Select]:
+    with psycopg.connect(url, autocommit=True, options="-csearch_path=alkstore") as connection:
+        if warnings is not None:
+            connection.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+        yield lambda sql: connection.execute(f"SELECT {sql}").fetchall()
+
+
+@pytest.fixture
+def select(pg_url: str) -> Iterator[Select]:
+    with session(pg_url) as select:
+        yield select
+
+
+@pytest.fixture
+def shards(pg_url: str) -> list[str]:
+    return front.shards_of(pg_url)
+
+
+def kill_a_job(select: Select, queue: str) -> None:
+    select(f"enqueue('{queue}', '1')")
+    select(f"fail(queue, job_id, attempt, 'e') FROM claim('{queue}', 'w')")
+
+
+EACH = "FROM generate_series(1, 8) i, concat('b/tenant=', i) q"
+STEPS = [
+    SETTINGS,
+    SETTINGS,
+    f"count(enqueue(q, '1')) {EACH}, generate_series(1, 4)",
+    "enqueue('b', '1') > 0, enqueue('a/tenant=1', '1') > 0, set_limit('b', 1)",
+    f"count(*) {EACH}, claim(q, 'w')",
+    "resume('b'), resume('b'), pause('b/tenant=3'), set_limit('b/tenant=', 2)",
+    "active_tenants('b', 'b/tenant=1', 4)",
+    f"q, count(*) {EACH}, claim(q, 'w', 9) GROUP BY 1 ORDER BY 1",
+    "check_in('w', 'b', 4, 1, 5, 6, 7, '{1, 2}', '{3}'), check_in('v', 'b', 1)",
+    "count(fail(queue, job_id, attempts, 'e')) FROM jobs WHERE state = 'processing'",
+    f"active_tenants('b'), next_due('{NOTICES}')",
+    "is_notice(queue, job_id), (get_status(queue, job_id)).state FROM jobs ORDER BY 1, 2",
+    f"pause('{NOTICES}'), (SELECT count(*) FROM claim('{NOTICES}', 'w'))",
+    "purge_history('b', 0, 5) FROM generate_series(1, 4)",
+    f"schedule(q, '@every 60s', q, '1'), enqueue(q, '1', expires_s => 1) > 0 {EACH}",
+    61,
+    "name, queue FROM fire_schedules()",
+    "sweep_expired('b', 3) FROM generate_series(1, 4)",
+    f"schedule('s', '@every 60s', q, '1') {EACH}",
+    61,
+    "sweep_expired('b')",
+    "(erase_tenant(i::text)).done FROM generate_series(1, 4) i",
+    "set_history('b'), set_dead_notice('b'), set_limit('b/tenant='), set_shared_limit('b')",
+]
+
+
+def test_a_spread_queue_behaves_as_in_a_single_database(
+    pg_url: str, empty_pg_url: str, select: Select, shards: list[str]
+) -> None:
+    alkstore.install(empty_pg_url)
+    clocks = Clock(pg_url), Clock(empty_pg_url)
+    select(SPREAD)
+    views = select("viewname FROM pg_views WHERE schemaname = 'alkstore' AND viewname <> 'doctor'")
+    # Job IDs differ, and a notice has one in its payload.
+    contents = ", ".join(
+        f"ARRAY(SELECT to_jsonb(v) - 'job_id' - 'last_job_id' - 'payload' FROM {name} v ORDER BY 1)"
+        for (name,) in views
+        if not name.startswith("_jobs_by")
+    )
+    findings = "severity, finding FROM doctor WHERE subject = 'b'"
+    with session(empty_pg_url) as single:
+        for step in STEPS:
+            if isinstance(step, int):
+                for clock in clocks:
+                    clock.advance(step)
+                continue
+            assert select(step) == single(step), step
+            for actual, expected in zip(*select(contents), *single(contents), strict=True):
+                assert actual == expected, step
+        assert select(findings) == single(findings) != []
+    assert all(rows(shard, "SELECT FROM alkstore.dead_jobs") for shard in shards)
+
+
+def test_only_the_tenants_of_a_spread_queue_leave_its_shard(select: Select) -> None:
+    assert select(f"{SPREAD}, {SPREAD}") == [(True, False)]
+    assert select("* FROM alkstore_front.spread_queues") == [("b",)]
+    counts = (
+        "count(*) FROM generate_series(1, 100) i, {}('{}/tenant=' || i, '1') id GROUP BY id > 1e14"
+    )
+    assert len(select(counts.format("enqueue", "b"))) == 2
+    assert select(counts.format("enqueue", "a")) == [(100,)]
+    assert select(counts.format("outbox_enqueue", "b")) == [(100,)]
+
+
+def test_settings_are_copied_and_removed_again(select: Select, shards: list[str]) -> None:
+    select(f"{SETTINGS}, {SPREAD}")
+    settings = [(True, 60, NOTICES, 2, 3, 4)]
+    assert [rows(shard, STORED) for shard in shards] == [settings, settings]
+    [(job_id,)] = select(f"enqueue('{FAR}', '1')")
+    with pytest.raises(ObjectNotInPrerequisiteState, match=f"shard 1 holds jobs of '{FAR}'"):
+        select(GATHER)
+    select(f"cancel('{FAR}', {job_id}), purge_history('b', 0)")
+    assert select(f"{GATHER}, {GATHER}") == [(True, False)]
+    assert [rows(shard, STORED) for shard in shards] == [settings, []]
+
+
+def test_a_queue_is_not_spread_if_that_would_lose_anything(
+    select: Select, shards: list[str]
+) -> None:
+    select(f"set_history('b', 60), schedule('near', '@every 1h', '{NEAR}', '1')")
+    for call, reason, undo in [
+        (f"enqueue('{FAR}', '1')", "holds jobs", f"fail(queue, 1, 1) FROM claim('{FAR}', 'w')"),
+        ("1", "holds dead jobs", f"discard('{FAR}', 1)"),
+        (f"cancel('{FAR}', enqueue('{FAR}', '1'))", "holds history", "purge_history('b', 0)"),
+        (f"schedule('s', '@every 1h', '{FAR}', '1')", "a schedule", "unschedule('s')"),
+        (f"pause('{FAR}')", "a pause", f"resume('{FAR}')"),
+        (f"set_limit('{FAR}', 1)", "a limit", f"set_limit('{FAR}')"),
+        (f"set_history('{FAR}', 1)", "holds settings", f"set_history('{FAR}')"),
+        ("set_shared_limit('b', 1)", "a shared limit", "set_shared_limit('b')"),
+        (f"set_limit('{NOTICES}', 1)", "has a limit", f"set_limit('{NOTICES}')"),
+        ("set_dead_notice('b', 'b')", "sends its notices", "set_dead_notice('b')"),
+    ]:
+        select(call)
+        with pytest.raises(ObjectNotInPrerequisiteState, match=reason):
+            select(SPREAD)
+        select(undo)
+    assert rows(shards[1], STORED) == []
+    assert select(SPREAD) == [(True,)]
+
+
+def test_invalid_calls_are_refused(select: Select, roles: Roles) -> None:
+    select(SPREAD)
+    for call, error in {
+        "set_shared_limit('b', rate => 1)": "cannot share a limit",
+        f"set_limit('{NOTICES}', 1)": "cannot share a limit",
+        "set_dead_notice('b', 'b')": "cannot send notices",
+        f"set_dead_notice('{FAR}', 'b')": "same shard",
+        "sweep_expired('b', 0)": "n must",
+        "active_tenants('b', n => 0)": "n must",
+        "purge_history('b', NULL)": "required",
+        "set_history('b', 0)": "keep_s",
+        f"settle_batch('{NOTICES}', '{{}}', '{{1}}')": "",
+        "alkstore_front.spread_tenants(NULL)": "1 to 255",
+        "alkstore_front.spread_tenants('__alkstore_outbox_b')": "reserved",
+        f"alkstore_front.spread_tenants('{FAR}')": "base queue",
+    }.items():
+        with pytest.raises(psycopg.Error, match=f"^invalid_.*{error}"):
+            select(call)
+    with session(roles.create("operator")) as operator:
+        operator(f"{SETTINGS}, purge_history('b', 0), (SELECT count(*) FROM doctor, queue_totals)")
+        with pytest.raises(psycopg.errors.InsufficientPrivilege):
+            operator(GATHER)
+
+
+def test_notices_are_claimed_and_settled_on_every_shard(select: Select) -> None:
+    select(f"{SPREAD}, set_dead_notice('b', '{NOTICES}')")
+    for queue in TENANTS:
+        kill_a_job(select, queue)
+    ids = []
+    for request in (1, 2):
+        claim = f"claim_with_key_prefetch('{NOTICES}', 'w', instance => 'i', request => {request})"
+        [(job_id,)] = select(f"job_id FROM {claim}")
+        assert select(f"job_id FROM find_claims('{NOTICES}', 'i', {request})") == [(job_id,)]
+        ids.append(job_id)
+    ids = [max(ids), 9 * 10**14, min(ids)]
+    claims = f"'{NOTICES}', ARRAY{ids}, '{{1, 1, 1}}'"
+    results = select(f"job_id, result FROM settle_batch({claims}, ARRAY{['heartbeat'] * 3})")
+    assert results == list(zip(ids, ["accepted", "rejected", "accepted"], strict=True))
+    assert select(f"ack_batch({claims})") == [(2,)]
+
+
+@pytest.mark.parametrize("down", [0, 1])
+def test_the_other_tenants_run_while_a_shard_is_down(
+    pg_url: str, shards: list[str], down: int
+) -> None:
+    Clock(pg_url)
+    warnings: list[str] = []
+    queue = TENANTS[1 - down]
+    check_in = "check_in('w', 'b', 1, done => 1, took => '{1}')"
+    with session(pg_url, warnings) as select:
+        select(f"{SPREAD}, set_dead_notice('b', '{NOTICES}'), {check_in}")
+        select(f"enqueue('{NEAR}', '1'), enqueue('{FAR}', '1')")
+        with outage(shards[down]):
+            assert select("active_tenants('b')") == [(queue,)]
+            assert f"shard {down} is unreachable" in warnings[-1]
+            kill_a_job(select, queue)
+            for name in (queue, NOTICES):
+                assert select(f"ack(queue, job_id, 1) FROM claim('{name}', 'w')") == [(True,)]
+            select(f"sweep_expired('b'), {check_in}")
+            for call in ("pause('b')", "purge_history('b', 0)", SPREAD):
+                with pytest.raises(ConnectionFailure):
+                    select(call)
+            with outage(shards[1 - down]), pytest.raises(ConnectionFailure):
+                select("active_tenants('b')")
+    with session(pg_url) as select:
+        assert select("active_tenants('b')") == [(TENANTS[down],)]
+        assert select("paused FROM queue_totals") == [(False,)]
+        assert select("workers, done, took FROM activity") == [(1, 2, [2])]
+
+
+def test_a_shard_that_timed_out_is_skipped_for_a_while(select: Select, shards: list[str]) -> None:
+    select(f"{SPREAD}, enqueue('{NEAR}', '1'), enqueue('{FAR}', '1')")
+    slow_failure = """
+        CREATE OR REPLACE FUNCTION alkstore.sweep_expired(
+          queue text, n bigint, OUT expired bigint, OUT pruned bigint) LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_sleep(1.01); RAISE connection_failure; END'"""
+    rows(shards[1], slow_failure)
+    select("sweep_expired('b')")
+    assert select("active_tenants('b')") == [(NEAR,)]
+
+
+def test_spreading_waits_for_calls_in_flight(pg_url: str, select: Select) -> None:
+    with ThreadPoolExecutor() as pool, psycopg.connect(pg_url) as producer:
+        producer.execute(f"SELECT alkstore.enqueue('{NEAR}', '1')")
+        patient = "ALTER FUNCTION alkstore_front.place_tenants SET lock_timeout = '1min'"
+        rows(pg_url, patient)
+        spreading = pool.submit(select, SPREAD)
+        waiting = "SELECT FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
+        until(lambda: producer.execute(waiting).rowcount)
+        producer.execute(f"SELECT alkstore.enqueue('{FAR}', '1')")
+    with pytest.raises(ObjectNotInPrerequisiteState, match="holds jobs"):
+        spreading.result()
+
+
+def test_an_old_snapshot_uses_the_new_placement(pg_url: str, select: Select) -> None:
+    shard = f"SELECT alkstore_front.queue_shard('{FAR}')"
+    with psycopg.connect(pg_url, autocommit=True) as old:
+        for _ in range(8):  # enough to cache the plans
+            assert old.execute(shard).fetchall() == [(0,)]
+        old.execute("BEGIN ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+        select(SPREAD)
+        assert old.execute(shard).fetchall() == [(1,)]
+
+
+def test_a_new_shard_gets_the_settings(shards: list[str], empty_pg_url: str) -> None:
+    front.make(empty_pg_url, shards[:1])
+    with session(empty_pg_url) as select:
+        select(f"{SPREAD}, {SETTINGS}")
+    front.make(empty_pg_url, shards)
+    assert rows(shards[1], STORED) == rows(shards[0], STORED) != []
+
+
+def test_a_dump_keeps_the_placement(pg_url: str, empty_pg_url: str, select: Select) -> None:
+    select(f"{SPREAD}, enqueue('{FAR}', '1')")
+    front.psql(empty_pg_url, subprocess.check_output(["pg_dump", pg_url], text=True))
+    assert rows(empty_pg_url, f"SELECT queue FROM alkstore.claim('{FAR}', 'w')") == [(FAR,)]
+
+
+def test_doctor_reports_changes_that_bypassed_the_router(
+    pg_url: str, select: Select, shards: list[str]
+) -> None:
+    select(SPREAD)
+    rows(shards[1], f"SELECT alkstore.set_history('b', 1), alkstore.enqueue('{NEAR}', '1')")
+    findings = "finding, remedy FROM doctor WHERE subject = 'b'"
+    rows(pg_url, dict(select(findings))["shards disagree"])
+    assert list(dict(select(findings))) == ["misplaced tenant"]
