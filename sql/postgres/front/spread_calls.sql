@@ -79,7 +79,7 @@ SELECT $visit$<<visit>> DECLARE
         EXCEPTION WHEN internal_error OR connection_exception OR admin_shutdown OR crash_shutdown OR cannot_connect_now THEN
           failures := failures + 1;
           IF failures = cardinality(alkstore_front.shards()) THEN
-            RAISE;
+            RAISE connection_failure USING MESSAGE = SQLERRM;
           END IF;
           PERFORM alkstore_front.skip_shard(shard, queue, clock_timestamp() - started_at, SQLERRM);
         END;

@@ -30,13 +30,13 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     page = PAGE.replace("DATABASE jobs", f"DATABASE {name}")
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
-    configure_shards, spread, produce, add_shard, move = blocks(page, "sql")
+    configure_shards, tenants, spread, produce, add_shard, move = blocks(page, "sql")
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(configure_shards)
         assert run(generate) == ""
-        connection.execute(spread + produce * 50)
+        connection.execute(tenants + spread + produce * 50)
         with alkstore.open(empty_pg_url) as store:
             done: list[alkstore.JobHandle] = []
             with running(store, {"clicks/0": done.append, "clicks/1": done.append}):
@@ -56,6 +56,10 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
             connection.execute(move)
             assert reports.enqueue("after") == 2 * RANGE + 2
             assert [job.payload for job in reports.claim_batch("w", 9)] == ["after"]
+            connection.execute(tenants.replace("emails", "exports"))
+            for queue, expected in {"emails": {0, 1}, "exports": {0, 1, 2}}.items():
+                ids = [store.queue(f"{queue}/tenant={n}").enqueue(1) for n in range(20)]
+                assert {job_id // RANGE for job_id in ids} == expected
     with alkstore.open(shards[old]) as store:
         left = store.queue("reports").claim_batch("w", 9)
         assert [job.payload for job in left] == ["before", "still"]

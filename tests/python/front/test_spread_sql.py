@@ -111,7 +111,7 @@ def test_a_spread_queue_behaves_as_in_a_single_database(
             for actual, expected in zip(*select(contents), *single(contents), strict=True):
                 assert actual == expected, step
         assert select(findings) == single(findings) != []
-    assert all(rows(shard, "SELECT FROM alkstore.dead_jobs") for shard in shards)
+    assert all(rows(shard, "SELECT 1 FROM alkstore.dead_jobs") for shard in shards)
 
 
 def test_only_the_tenants_of_a_spread_queue_leave_its_shard(select: Select) -> None:
