@@ -88,7 +88,7 @@ def parse(file: str, text: str) -> Iterator[Statement]:
 def without_meta_commands(text: str) -> str:
     """Take psql's commands out: those on a line of their own, and \\gset, which ends a query."""
     text = re.sub(r"\\gset\b.*$", ";", text, flags=re.MULTILINE)
-    text = re.sub(r"(?<=\s):(?='\w+')", "", text)  # a variable, as a literal
+    text = re.sub(r"(?<=[\s(]):(?='\w+')", "", text)  # a variable, as a literal
     return re.sub(r"^\\.*$", "", text, flags=re.MULTILINE)
 
 
