@@ -348,7 +348,7 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
       CASE WHEN m.always THEN 'RETURN QUERY ' || m.query ELSE concat(
         E'IF EXISTS (TABLE alkstore_front.spread_queues) THEN\n    RETURN QUERY ' || m.query || E';\n    RETURN;\n  END IF;\n  ',
         'RETURN QUERY SELECT * FROM %1$s') END,
-      format('alkstore_front.%I() f', v.relname), format('unnest(alkstore_front.shards()) shard, alkstore_front.on_shard_%s(shard) f', v.relname))),
+      format('alkstore_front.%I() f', v.relname), format('alkstore_front.shards_to_read() shard, alkstore_front.on_shard_%s(shard) f', v.relname))),
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
 FROM pg_catalog.pg_class v, jsonb_to_record(:'spread_views'::jsonb -> v.relname::text) m (always boolean, query text)
 WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_|postponed_)'

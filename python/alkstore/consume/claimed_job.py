@@ -11,12 +11,13 @@ from operator import attrgetter
 from typing import Any
 
 from ..calls import FETCH_BYTES, Call, Calls, Round, Rows, Script, Settlement, Settlements
+from ..calls.arguments import split_tenant
 from ..calls.methods import CallExecutor
 from ..calls.rows import to_datetime
 from ..calls.transaction import Tx
 from ..engines.interface import Engine, Session
 from ..engines.retries import is_permanent
-from ..errors import StoreClosed
+from ..errors import StoreClosed, Unavailable
 from ..job import JobHandle
 from .maintenance import QueueActivity
 
@@ -26,6 +27,7 @@ _SMALL_PAYLOAD_BYTES = 2000
 log = logging.getLogger("alkstore")
 
 _payload_text = attrgetter("payload_text")
+_IDS_PER_SHARD = 10**14  # as in front.sql
 
 
 class ClaimedJob:
@@ -105,6 +107,21 @@ def same_outcome(outcome: str, claims: Collection[ClaimedJob]) -> Settlements:
     return by_queue
 
 
+def independent_parts(
+    engine: Engine, claims: Collection[ClaimedJob], error: Exception
+) -> list[list[ClaimedJob]]:
+    """Group the claims of a failed round, so that each group succeeds or fails as a whole."""
+    if engine.is_outage(error):
+        return [list(claims)]
+    parts: dict[object, list[ClaimedJob]] = {}
+    for claimed in claims:
+        key: object = (job := claimed.job).queue
+        if isinstance(error, Unavailable):  # a router's shard is down, with all of its tenants
+            key = split_tenant(job.queue)[0], job.id // _IDS_PER_SHARD
+        parts.setdefault(key, []).append(claimed)
+    return list(parts.values())
+
+
 def send_heartbeats(engine: Engine, session: Session, claims: Collection[ClaimedJob]) -> None:
     """Extend these claims in one round. Set `lost` on those that the database rejects."""
     sent_at, outcomes = time.monotonic(), same_outcome("heartbeat", claims)
@@ -113,9 +130,9 @@ def send_heartbeats(engine: Engine, session: Session, claims: Collection[Claimed
     except StoreClosed:
         raise
     except Exception as error:
-        if len(outcomes) > 1 and not engine.is_outage(error):  # some queues may not be affected
-            for queue in outcomes:
-                send_heartbeats(engine, session, [c for c in claims if c.job.queue == queue])
+        if len(parts := independent_parts(engine, claims, error)) > 1:
+            for part in parts:
+                send_heartbeats(engine, session, part)
             return
         engine.log_throttled("queue %r: heartbeat failed: %s; trying again", min(outcomes), error)
         unsettled = {claimed.key: "failed" for claimed in claims}

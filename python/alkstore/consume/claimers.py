@@ -30,6 +30,7 @@ from .rotation import Claimer, Rotation
 # they do not take shares of the round from the queues that have jobs.
 _MAX_UNPOLLED = 4
 _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
+_MAX_PROBE_WAIT_S = 60.0  # after a shard has timed out
 
 # Tenants' queues send no wake-up notifications, so they are listed at this interval. A slow
 # listing is repeated less often.
@@ -120,7 +121,7 @@ class Claimers:
         self._worker_id = worker_id
         self._round = partial(Round, claim_call=claim_call)
         self._poll_s = poll_s
-        self._poll_at = 0.0
+        self._poll_at = self._probe_at = 0.0
         self._timers: list[tuple[float, str]] = []  # `timer_at` and the queue, sorted
         self._woken: deque[Claimer] = deque()  # the notifier's thread appends to these two,
         self._rechecks: deque[str] = deque()  # and so do the handlers' threads
@@ -371,9 +372,27 @@ class Claimers:
         Queues that are backing off are left out, unless this `is_last` chance.
         """
         now, lost = time.monotonic(), [self.by_queue[queue] for queue in self._unanswered]
-        if claimers := [claimer for claimer in lost if is_last or claimer.backoff_until <= now]:
+        claimers = [claimer for claimer in lost if is_last or claimer.backoff_until <= now]
+        if self._engine.is_router and not is_last:
+            down = [c for c in claimers if c.is_tenant and c in self.unproven and not c.was_listed]
+            self._probe(session, down)
+            claimers = [claimer for claimer in claimers if claimer not in down]
+        if claimers:
             self._isolating_errors(partial(self._release_unseen, session), claimers)
         return not self._unanswered
+
+    def _probe(self, session: Session, tenants: list[Claimer]) -> None:
+        """Retry tenants whose shard seems to be down. They take turns, and a failure pauses all."""
+        for claimer in tenants:
+            if (now := time.monotonic()) < self._probe_at:
+                claimer.backoff_until = self._probe_at
+                self._postpone(claimer, self._probe_at)
+                continue
+            self._isolating_errors(partial(self._release_unseen, session), [claimer])
+            if claimer.queue in self._unanswered:
+                self._unanswered[claimer.queue] = self._unanswered.pop(claimer.queue)
+                wait_s = (time.monotonic() - now) / _MAX_LISTING_SHARE
+                self._probe_at = now + min(wait_s, _MAX_PROBE_WAIT_S)
 
     def extend_unseen(self, session: Session) -> None:
         """Send heartbeats for the unseen jobs if the claiming thread is stuck. Call in any thread.
@@ -399,6 +418,8 @@ class Claimers:
         return session.execute(call) if call else set()
 
     def _record_error(self, claimers: list[Claimer], error: Exception, is_cause: bool) -> None:
+        if self._engine.is_router and any(claimer.is_tenant for claimer in claimers):
+            self._find_tenants_at = 0.0  # a listing leaves out the tenants of a shard that is down
         for claimer in claimers:
             claimer.is_suspect = True
             if isinstance(error, Unavailable) or self._engine.is_router:  # it may have committed

@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import contextmanager
+from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
@@ -18,6 +18,7 @@ from .description import FindRoute as FindRoute
 from .grants import NO_SCHEDULER
 from .periodic import fire_once, maintaining, run_scheduler
 from .restorer import restoring
+from .shard_outage import in_background, may_start_early
 from .startup import Startup
 
 if TYPE_CHECKING:
@@ -85,8 +86,20 @@ class AppWorker(Worker[Any]):
             burst=self.burst,
             claim_call=self._claim_call,
         )
-        with restoring(startup, stop), self._scheduling(startup, stop):
+        started: AbstractContextManager[None] = self._declared(startup, stop)
+        if not self.burst and may_start_early(self._application.store, startup.settings):
+            log.warning(
+                "a shard is unreachable, so the worker starts with the stored settings; "
+                "periodic tasks wait until the shard is back"
+            )
+            started = in_background(started, stop, self._scheduler_errors.append)
+        with started:
             self.has_drained = False
+            yield
+
+    @contextmanager
+    def _declared(self, startup: Startup, stop: StopToken) -> Iterator[None]:
+        with restoring(startup, stop), self._scheduling(startup, stop):
             yield
 
     @contextmanager

@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from math import inf
 
 from ..calls import Claim, Round
-from ..consume.claimed_job import ClaimedJob
+from ..consume.claimed_job import ClaimedJob, independent_parts
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
 from .outcomes import Outcome, encode
@@ -123,8 +123,9 @@ class Completer:
             raise
         except Exception as error:
             is_transient, first = isinstance(error, Busy | Unavailable), batch[0]
-            if len(outcomes) > 1 and not self._engine.is_outage(error):
-                parts = [[o for o in batch if o.claimed.job.queue == queue] for queue in outcomes]
+            groups = independent_parts(self._engine, [o.claimed for o in batch], error)
+            if len(groups) > 1:
+                parts = [[o for o in batch if o.claimed in group] for group in map(set, groups)]
             elif len(batch) > 1 and not is_transient:
                 parts = [batch[: len(batch) // 2], batch[len(batch) // 2 :]]
             else:

@@ -1,5 +1,28 @@
 -- Part of front.sql. Defines the views in which several shards have a row for the same spread queue (placement.sql).
 SELECT $script$
+-- A worker that starts during an outage sets alkstore._skip_down_shards. The views of settings then return the rows of the
+-- reachable shards, with every copy.
+CREATE OR REPLACE FUNCTION alkstore_front.ping_shard(shard integer) RETURNS boolean LANGUAGE plproxy
+AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT true; $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.skips_down_shards() RETURNS boolean STABLE
+RETURN current_setting('alkstore._skip_down_shards', true) IS NOT DISTINCT FROM 'on';
+
+CREATE OR REPLACE FUNCTION alkstore_front.shards_to_read() RETURNS SETOF integer LANGUAGE plpgsql ROWS 10
+AS $$
+DECLARE
+  shard integer;
+BEGIN
+  FOREACH shard IN ARRAY alkstore_front.shards() LOOP
+    BEGIN
+      PERFORM alkstore_front.ping_shard(shard) WHERE alkstore_front.skips_down_shards();
+      RETURN NEXT shard;
+    EXCEPTION WHEN internal_error OR connection_exception OR admin_shutdown OR crash_shutdown OR cannot_connect_now THEN
+      NULL;
+    END;
+  END LOOP;
+END $$;
+
 -- The findings that no shard can make by itself.
 CREATE OR REPLACE FUNCTION alkstore_front.spread_findings() RETURNS TABLE (severity text, finding text, subject text, detail text, remedy text)
 LANGUAGE sql
@@ -27,9 +50,12 @@ SELECT jsonb_object_agg(name, jsonb_build_object(
   'always', v.always, 'query', coalesce(v.query, rtrim(pg_get_viewdef(('alkstore.' || name)::regclass), ';')))) AS spread_views
 FROM (VALUES
   ('{limits,limit_usage}'::text[], false, $$SELECT f.* FROM %2$s
-    WHERE CASE WHEN alkstore_front.has_copied_limits(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
+    WHERE alkstore_front.skips_down_shards()
+      OR CASE WHEN alkstore_front.has_copied_limits(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
+  ('{shared_limits}', false, 'SELECT f.* FROM %2$s'),
   ('{queue_settings}', false, $$SELECT f.* FROM %2$s
-    WHERE CASE WHEN alkstore_front.has_copied_settings(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
+    WHERE alkstore_front.skips_down_shards()
+      OR CASE WHEN alkstore_front.has_copied_settings(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
   ('{queue_stats}', false, $$SELECT
       f.queue, sum(f.ready)::bigint, sum(f.delayed)::bigint, sum(f.processing)::bigint, sum(f.lapsed)::bigint, sum(f.expired)::bigint,
       sum(f.dead)::bigint, min(f.oldest_ready_at), sum(f.waiting)::bigint, bool_or(f.paused)

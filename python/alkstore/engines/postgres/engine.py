@@ -155,7 +155,10 @@ class PostgresEngine(_PooledSession, Engine):
         """Open a session outside the store's pool, for background threads."""
 
         def connect() -> pg.Connection:
-            return pg.connect_background(pg.with_worker_id(pg.parameters(self._url), worker_id))
+            opened = pg.connect_background(pg.with_worker_id(pg.parameters(self._url), worker_id))
+            if self.is_router:
+                opened.add_notice_handler(self._log_skipped_shard)
+            return opened
 
         # The second connection is only opened if a call arrives while the first is in use.
         pool = Pool(connect, 2, _SESSION_SKIP_PING_S)
@@ -169,6 +172,10 @@ class PostgresEngine(_PooledSession, Engine):
     def claiming_session(self, worker_id: str) -> AbstractContextManager[PostgresSession]:
         """Open a separate session, which leaves the pool to handlers and has response timeouts."""
         return self.session(worker_id)
+
+    def _log_skipped_shard(self, notice: psycopg.errors.Diagnostic) -> None:
+        if notice.sqlstate == "01AK1":
+            self.log_throttled("router: %s", notice.message_primary)
 
     def _connect(self) -> pg.Connection:
         if self._pool.closed:

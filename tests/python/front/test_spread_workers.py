@@ -1,0 +1,216 @@
+"""Workers, apps and tools on a queue whose tenants are spread over a router's shards."""
+
+from __future__ import annotations
+
+import json
+import subprocess
+import sys
+import threading
+import time
+from collections.abc import Iterator
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
+from typing import Any
+from unittest.mock import Mock
+
+import pytest
+from psycopg.conninfo import conninfo_to_dict
+from starlette.testclient import TestClient
+
+import alkstore
+import alkstore.web
+from alkstore.consume import claimers
+from alkstore.tasks import App
+from tests.harness.front import rows, shards_of
+from tests.python.helpers.outage import outage
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import running
+
+TENANTS = "x", "v"  # on shard 0, which is the home of the queue b, and on shard 1
+JOBS = "SELECT job_id FROM alkstore.jobs"
+either_shard = pytest.mark.parametrize("down", [0, 1], ids=["home", "other"])
+
+
+@pytest.fixture(autouse=True)
+def shards(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> list[str]:
+    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", 0.1)
+    rows(pg_url, "SELECT alkstore_front.spread_tenants('b')")
+    return shards_of(pg_url)
+
+
+class Shop:
+    """An app that declares every kind of setting, and records what it runs."""
+
+    def __init__(self, url: str, concurrency: int = 1) -> None:
+        self.app = app = App(url, name="shop")
+        self.ran: list[str] = []
+        self.dead: list[str] = []
+        self.ticked = threading.Event()
+
+        @app.task(name="work", queue="b", keep_result=True)
+        def work(text: str) -> str:
+            if text == "fail":
+                raise alkstore.Fail(text)
+            self.ran.append(text)
+            return text
+
+        @app.task(name="tick", queue="b", schedule="@every 1s")
+        def tick() -> None:
+            self.ticked.set()
+
+        self.work = work
+        app.on_dead(lambda job: self.dead.append(job.tenant))
+        app.history("b", keep_s=600)
+        app.limit("b", concurrency=concurrency, per_tenant=True)
+
+    @contextmanager
+    def serving(self) -> Iterator[None]:
+        stop = alkstore.StopToken()
+        with self.app.store, ThreadPoolExecutor() as pool:
+            ended = pool.submit(self.app.worker(stop=stop, sweep_s=1).run)
+            try:
+                yield
+            finally:
+                stop.set()
+                ended.result()
+
+
+def python(*arguments: str) -> str:
+    command = [sys.executable, *arguments]
+    return subprocess.run(command, stdout=subprocess.PIPE, text=True, check=True, timeout=90).stdout
+
+
+def test_an_app_and_the_tools_cover_every_shard(pg_url: str, shards: list[str]) -> None:
+    shop = Shop(pg_url)
+    python("-m", "alkstore", "pause", "b", "--url", pg_url)
+    ids = {tenant: shop.work.using(tenant=tenant).enqueue(tenant) for tenant in TENANTS}
+    for tenant in TENANTS:
+        shop.work.using(tenant=tenant).enqueue("fail")
+        shop.app.store.queue(f"b/tenant={tenant}").enqueue("expires", expires_s=1)
+    with shop.serving():
+        for shard in shards:
+            until(lambda url=shard: rows(url, "TABLE alkstore.dead_jobs"))  # by a sweep
+            assert rows(shard, "SELECT concurrency FROM alkstore.limits") == [(1,)]
+        assert not shop.ran
+        shop.app.store.queue("b").resume()
+        until(lambda: len(shop.dead) == 4 and shop.ticked.is_set())
+        assert sorted(shop.dead) == sorted(2 * TENANTS)
+        until(lambda: len(shop.ran) == 2)
+    with (shop := Shop(pg_url)).app.store:
+        for tenant, job_id in ids.items():
+            assert shop.work.using(tenant=tenant).get_status(job_id).result == tenant
+    assert [len(rows(shard, "TABLE alkstore.schedules")) for shard in shards] == [1, 0]
+    assert '"dead": 4' in python("-m", "alkstore", "stats", "--json", "--url", pg_url)
+    with TestClient(alkstore.web.app(pg_url), base_url="http://localhost") as client:
+        assert client.get("/").is_success
+        assert str(ids["v"] + 1) in client.get("/dead?queue=b").text
+
+
+@either_shard
+def test_a_busy_worker_finishes_the_jobs_of_the_other_shard(
+    pg_url: str, shards: list[str], down: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    each = "generate_series(1, 400) t, generate_series(1, 2)"
+    rows(pg_url, f"SELECT alkstore.enqueue('b/tenant=' || t, '1') FROM {each}")
+    expected, is_down = sorted(rows(pg_url, JOBS)), threading.Event()
+    ran: list[tuple[int]] = []
+    failures: list[object] = []
+
+    def handle(job: Any) -> None:
+        ran.append((job.id,))
+        assert is_down.wait(60)
+
+    with alkstore.open(pg_url) as store:
+        is_outage = store._engine.is_outage
+        monkeypatch.setattr(
+            store._engine, "is_outage", lambda e: failures.append(e) or is_outage(e)
+        )
+        with running(store, {"b": handle}, tenants=True, concurrency=32):
+            until(lambda: len(ran) == 32)
+            with outage(shards[down]):
+                is_down.set()
+                started_at = time.monotonic()
+                until(lambda: not rows(shards[1 - down], JOBS))
+                assert len(failures) < 200 + 20 * (time.monotonic() - started_at)
+            until(lambda: not rows(pg_url, JOBS))
+    assert sorted(ran) == expected
+
+
+@either_shard
+def test_an_idle_worker_finds_tenants_during_an_outage(
+    pg_url: str,
+    shards: list[str],
+    down: int,
+    monkeypatch: pytest.MonkeyPatch,
+    caplog: pytest.LogCaptureFixture,
+) -> None:
+    monkeypatch.setattr(claimers, "_IDLE_AFTER_S", 0.5)
+    monkeypatch.setattr(claimers, "has_work", idle_check := Mock(wraps=claimers.has_work))
+    ran: list[Any] = []
+    with alkstore.open(pg_url) as store, running(store, {"b": ran.append}, tenants=True):
+        until(lambda: idle_check.called)
+        with outage(shards[down]):
+            until(lambda: f"shard {down} is unreachable" in caplog.text)
+            store.queue(f"b/tenant={TENANTS[1 - down]}").enqueue(1)
+            until(lambda: ran)
+        store.queue(f"b/tenant={TENANTS[down]}").enqueue(1)
+        until(lambda: len(ran) == 2)
+
+
+@either_shard
+def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
+    pg_url: str, shards: list[str], down: int, caplog: pytest.LogCaptureFixture
+) -> None:
+    first, changed, same = Shop(pg_url), Shop(pg_url, concurrency=2), Shop(pg_url)
+    with first.app.store:
+        first.app.worker(burst=True, scheduler=False).run()
+    with ExitStack() as stack:
+        with outage(shards[down]):
+            for text in ("up", "fail"):
+                same.work.using(tenant=TENANTS[1 - down]).enqueue(text)
+            with changed.serving():
+                until(lambda: "cannot read the stored declarations" in caplog.text)
+            assert not changed.ran
+            assert "starts with the stored settings" not in caplog.text
+            stack.enter_context(same.serving())
+            until(lambda: same.ran and same.dead)
+        same.work.using(tenant=TENANTS[down]).enqueue("back")
+        until(lambda: same.ran == ["up", "back"] and same.ticked.is_set())
+
+
+DJANGO = """
+import importlib, json, os, signal, sys, django
+from django.conf import settings
+from django.core.management import call_command
+
+settings.configure(
+    INSTALLED_APPS=["alkstore.django"],
+    DATABASES={"default": json.loads(sys.argv[1])},
+    TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend", "QUEUES": ["b"]}},
+)
+django.setup()
+task = importlib.import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+left = set(sys.argv[2:])
+
+@task(queue_name="b")
+def work(tenant):
+    left.remove(tenant)
+    if not left:
+        os.kill(os.getpid(), signal.SIGTERM)
+    return tenant
+
+for tenant in left:
+    work.using(tenant=tenant).enqueue(tenant)
+call_command("alkstore_worker", "--concurrency", "1")
+"""
+
+
+def test_django_serves_the_tenants_of_the_shards_that_are_up(
+    pg_url: str, shards: list[str]
+) -> None:
+    database = {key.upper().removeprefix("DB"): it for key, it in conninfo_to_dict(pg_url).items()}
+    settings = json.dumps(database | {"ENGINE": "django.db.backends.postgresql"})
+    python("-c", DJANGO, settings, *TENANTS)
+    with outage(shards[0]):
+        python("-c", DJANGO, settings, TENANTS[1])
+    assert not rows(pg_url, JOBS)
