@@ -14,7 +14,7 @@
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  brought text := '0.16.0';
+  brought text := '0.17.0';
   version text;
   stranger regrole;
   alone boolean := false;

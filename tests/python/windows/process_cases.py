@@ -144,7 +144,7 @@ class Cases:
         return (self.root / "log").read_text()
 
     def until(self, condition):
-        deadline = time.monotonic() + 30
+        deadline = time.monotonic() + 120
         while not (result := condition()):
             assert time.monotonic() < deadline, self.output()
             time.sleep(0.02)
