@@ -438,8 +438,10 @@ class Claimers:
         for claimer in claimers:
             if claimer is claimer.group.refused and claimer.queue in due_s:
                 claimer.group.wait_for_limit(due_s[claimer.queue], now)
+                claimer.subscription.report_claim(found_jobs=False)
                 if (base := self.by_queue.get(split_tenant(claimer.queue)[0])) and base.is_due:
                     base.subscription.arm()  # a freed slot wakes the base queue
+                    base.subscription.report_claim(found_jobs=False)
                 continue
             is_reported = claimer.empty_claim_at is not None
             wait_s = claimer.record_poll(due_s.get(claimer.queue), now)

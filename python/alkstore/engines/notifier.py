@@ -100,8 +100,8 @@ class Notifier(ABC):
         # The armed subscriptions of each subscribed queue, as an ordered set: the one armed longest
         # is woken first.
         self._armed: dict[str, dict[Subscription, None]] = {}
-        # The subscriptions whose last claim found no jobs, or that have not claimed yet. SQLite's
-        # notifier polls slowly while there are none.
+        # The subscriptions whose last claim found no jobs, or that have not claimed yet. The thread
+        # checks less often while there are none.
         self._idle: set[Subscription] = set()
         self._became_idle = Wakeup()
         self._thread: threading.Thread | None = None

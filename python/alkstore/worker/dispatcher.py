@@ -470,7 +470,8 @@ class Rounds:
                 for each in due
             ):
                 break
-            self._commit(session, due, reply.jobs)
+            wanted = self._in_flight.next_claim_size(reply.jobs, reply.payload_bytes)
+            self._commit(session, due, wanted)
         self._deliver(session)
         if self._delivery_error:
             raise self._delivery_error

@@ -229,6 +229,12 @@ class InFlight:
                 and 4 * payload_bytes <= FETCH_BYTES - self._payload_bytes
             )
 
+    def next_claim_size(self, jobs: int, payload_bytes: int) -> int:
+        """Return the size of that other claim. Repeating a small one would waste commits."""
+        with self._lock:
+            fitting = jobs * (FETCH_BYTES - self._payload_bytes) // max(1, 4 * payload_bytes)
+            return max(jobs, min(self._prefetch_target(), self._overlap(), fitting))
+
     def needs_refill(self) -> bool:
         """True if the prefetched jobs are down to the level that capacity() last computed."""
         # No lock: handlers call this after every job, and capacity() calls it with the lock held.

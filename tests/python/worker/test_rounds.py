@@ -10,7 +10,7 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
-from alkstore.calls import Call, Round
+from alkstore.calls import FETCH_BYTES, Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.maintenance import QueueActivity
 from alkstore.consume.rotation import Claimer, Group, Rotation
@@ -212,6 +212,19 @@ def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
     in_flight._pace._round_s = 0.004
     in_flight._stale_at = lambda: float("inf")
     assert in_flight.capacity() == capacity
+
+
+@pytest.mark.parametrize(
+    ("starts", "payload_bytes", "size"),
+    [(1000, 500, 100), (70, 500, 70), (40, 500, 50), (1000, FETCH_BYTES // 6, 75)],
+)
+def test_a_chained_claim_grows_as_far_as_prefetch_speed_and_memory_allow(
+    local, starts, payload_bytes, size
+):
+    in_flight = InFlight(1, 100, Completer(local._engine))
+    in_flight._average_run_s = 0.00001
+    in_flight._pace.starts_per_round = lambda: starts
+    assert in_flight.next_claim_size(50, payload_bytes) == size
 
 
 @pytest.fixture

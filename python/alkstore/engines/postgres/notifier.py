@@ -38,6 +38,7 @@ _POLL_INTERVAL_S = 0.1
 # A muted queue is unmuted after this long without a notification. Notifications can still arrive
 # while it is muted, because other sessions may be requesting them.
 _UNMUTE_AFTER_S = 2.0
+_BUSY_PAUSE_S = 0.05  # reading each notification at once would take the GIL from busy consumers
 
 _IN_PROGRESS_XIDS = b"SELECT pg_catalog.pg_snapshot_xip(pg_catalog.pg_current_snapshot())"
 # True if commits are queuing for the server-wide lock that NOTIFY takes. A single waiter may be a
@@ -84,6 +85,8 @@ class PostgresNotifier(Notifier):
                         pg.ping(connection, _PING_TIMEOUT_S)
                     if any(key.fileobj is interrupt_receiver for key, _ in events):
                         interrupt_receiver.recv(4096)
+                    elif events and not self._idle:  # every consumer will claim again anyway
+                        self._became_idle.wait(_BUSY_PAUSE_S)
 
     def _may_listen(self, connection: pg.Connection) -> bool:
         """False behind a pooler in transaction mode.
@@ -97,6 +100,7 @@ class PostgresNotifier(Notifier):
             return not pg.is_session_shared(connection, other)
 
     def _subscriptions_changed(self) -> None:
+        self._became_idle.notify()
         if self._interrupt_sender is not None:
             # A full socket already has an interrupt pending. If it is closed, the thread reads the
             # subscriptions when it reconnects.

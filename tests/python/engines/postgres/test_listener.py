@@ -16,6 +16,7 @@ import alkstore
 from alkstore import Store
 from alkstore.engines.postgres import connections
 from alkstore.engines.postgres import notifier as _postgres_notifier
+from alkstore.engines.wakeup import Wakeup
 from tests.harness.server import Server
 from tests.python.helpers.consumers import Consumer, ConsumerSpy, observer, until_idle
 from tests.python.helpers.waiting import until
@@ -170,3 +171,29 @@ def test_a_refused_queue_leaves_no_extra_requests_behind(store: Store, pg_url: s
         assert stranger.execute(ASKED).fetchone() == (10,)
         channels.listen(frozenset({"a"}))
         assert stranger.execute(ASKED).fetchone() == (1,)
+
+
+def test_the_listener_pauses_only_until_a_consumer_is_idle(
+    store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    notifier, pauses = store._engine.notifier, []
+    wait = notifier._became_idle.wait
+
+    def pause(timeout_s: float) -> None:
+        if not wait(0):
+            pauses.append(timeout_s)
+            wait()
+
+    def has_paused() -> bool:
+        enqueue(pg_url, 1)
+        return bool(pauses)
+
+    monkeypatch.setattr(notifier._became_idle, "wait", pause)
+    with notifier.subscribe("q", Wakeup()) as subscription:
+        subscription.report_claim(found_jobs=True)
+        until(has_paused)
+        subscription.arm()
+        enqueue(pg_url, 2)
+        assert not subscription.woken
+        subscription.report_claim(found_jobs=False)
+        until(lambda: subscription.woken)
