@@ -20,7 +20,7 @@ unexport PYTHONDONTWRITEBYTECODE
 	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
-	test-newest-python test-oldest-libraries compare sustained instructions
+	test-newest-python test-oldest-libraries test-windows compare sustained instructions
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -61,13 +61,16 @@ test-all: test ## Run `make test`, and then the slow tests
 	$(PY) $(INSTALL_PACKAGES) --optional chromium
 	$(MAKE) --no-print-directory --jobs=3 quietly-test-sqlite-configurations NICE=19 test-slow
 
+# Apple's make 3.81 lacks this option.
+OUTPUT_SYNC := $(if $(filter output-sync,$(.FEATURES)),--output-sync=recurse)
+
 # The targets on one line run at once, because a torture test spends much of its time waiting.
 test-slow:
 	$(MAKE) --no-print-directory test-python TIER=slow
-	$(MAKE) --no-print-directory --output-sync=recurse torture-sqlite torture-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-app-sqlite torture-app-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-django-sqlite torture-django-postgres
-	$(MAKE) --no-print-directory --output-sync=recurse torture-network torture-pgbouncer
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-sqlite torture-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-app-sqlite torture-app-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-django-sqlite torture-django-postgres
+	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-network torture-pgbouncer
 
 # Prints a target's output when it ends, so that it is not mixed with pytest's.
 quietly-%:
@@ -194,6 +197,12 @@ test-oldest-libraries: venv
 		$$(grep -oE '(cronsim|pydantic)>=[0-9.]+' pyproject.toml | tr '>' = | sort -u)
 	PYTHONPATH=$(CURDIR)/build/oldest:$(CURDIR)/python $(PYTEST) tests/python/tasks tests/python/runner/test_calendars.py
 
+# Windows Python under Wine. It needs micromamba, and 1 GB in build/wine.
+# With loadgroup, the four long tests that come first go to different processes.
+test-windows: venv
+	$(PY) $(INSTALL_PACKAGES) wine
+	$(PY) -m tests.harness.wine $(PY) -m pytest -n 4 --dist loadgroup tests/python/windows $(OPTIONS)
+
 # The SQL suites on every supported version, the version-dependent Python tests on the newest
 # PostgreSQL, the slow upgrade scenarios that `make test-all` omits, and the check that the network
 # torture test fails on 0.8.1.
@@ -208,6 +217,7 @@ matrix: venv
 	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
 	$(PYTEST) -m matrix
 	$(MAKE) --no-print-directory test-newest-python test-oldest-libraries
+	$(MAKE) --no-print-directory test-windows
 
 # Regenerates the reference pages and builds the manual as build/site/site/index.html.
 docs: venv
