@@ -17,7 +17,7 @@ export PIP_DISABLE_PIP_VERSION_CHECK := 1
 unexport PYTHONDONTWRITEBYTECODE
 
 .PHONY: help demo test test-quick test-all lint build install uninstall clean venv test-sql-sqlite test-sql-postgres \
-	test-python test-postgres test-front test-citus test-clients coverage matrix test-docker docs torture \
+	test-python test-postgres test-front test-citus test-clients coverage matrix matrix-sqlite matrix-others test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
 	test-newest-python test-oldest-libraries test-windows compare sustained instructions
@@ -207,17 +207,23 @@ test-windows: venv
 # PostgreSQL, the slow upgrade scenarios that `make test-all` omits, and the check that the network
 # torture test fails on 0.8.1.
 # Versions that are not installed are downloaded from PyPI, and Python from conda-forge.
+# The SQLite versions do not depend on timing, so they run at a low priority beside the rest.
 matrix: venv
+	$(PY) $(INSTALL_PACKAGES) sqlite3 cc
+	$(MAKE) --no-print-directory --jobs=2 quietly-matrix-sqlite NICE=19 matrix-others
+
+matrix-sqlite:
+	$(PY) -m tests.harness.sqlite_matrix
+
+matrix-others:
+	$(MAKE) --no-print-directory test-newest-python
+	$(MAKE) --no-print-directory test-windows
+	$(MAKE) --no-print-directory test-postgres PG=18
+	$(PYTEST) -m matrix
+	$(MAKE) --no-print-directory test-oldest-libraries
 	for major in 14 15 16 17; do \
 		$(MAKE) --no-print-directory test-sql-postgres PG=$$major || exit 1; \
 	done
-	$(MAKE) --no-print-directory test-postgres PG=18
-	$(PY) $(INSTALL_PACKAGES) sqlite3 cc
-	$(PY) -m tests.harness.sqlite_matrix
-	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer
-	$(PYTEST) -m matrix
-	$(MAKE) --no-print-directory test-newest-python test-oldest-libraries
-	$(MAKE) --no-print-directory test-windows
 
 # Regenerates the reference pages and builds the manual as build/site/site/index.html.
 docs: venv

@@ -115,7 +115,7 @@ class Comparison:
         if self._notes:
             parts += ["Notes on this run:", "\n".join(f"- {note}" for note in self._notes)]
         if self._sql_section:
-            parts += ["## Batch enqueue in SQL", self._sql_section]
+            parts += ["## Bulk enqueue in SQL", self._sql_section]
         text = "\n\n".join(parts)
         report.publish("compare", text, to_page=to_page)
         report.save("performance.svg", picture := chart(engines))

@@ -14,7 +14,7 @@ class Metric(NamedTuple):
 
 
 SINGLE = Metric("single enqueue", "jobs/s")
-BATCH = Metric("batch enqueue", "jobs/s")
+BATCH = Metric("bulk enqueue", "jobs/s")
 THROUGHPUT = Metric("throughput", "jobs/s")
 WAKE_UP = Metric("wake-up latency", "ms", lower_is_better=True)
 CPU = Metric("CPU time per job", "µs", lower_is_better=True)

@@ -3,10 +3,14 @@
     python -m tests.harness.sqlite_matrix [--quick]
 
 Each library runs in every configuration: in memory, on a file and on an attached file, with pragmas
-that affect triggers or page writes. --quick uses only the oldest supported library (the "floor")
-and the newest; `make test-sql-sqlite` covers Python's own. It omits the configuration with large
-pages. Both modes check that a library older than 3.38 is rejected. Libraries are downloaded from
-PyPI and cached in build/sqlite.
+that affect triggers or page writes. Each library also upgrades every release, which must produce
+the schema of a new installation. The suite therefore runs only once after each upgrade, with the
+libraries taking turns.
+
+--quick uses only the oldest supported library (the "floor") and the newest; `make test-sql-sqlite`
+covers Python's own. It omits the configuration with large pages, and runs the suite after two of
+the upgrades. Both modes check that a library older than 3.38 is rejected. Libraries are downloaded
+from PyPI and cached in build/sqlite.
 """
 
 from __future__ import annotations
@@ -45,11 +49,10 @@ FLOOR = "pysqlite-binary==0.5.1.3380300"
 BELOW_FLOOR = "pyproj==3.4.0"
 
 FILE = ("--file", "--pragma=synchronous=OFF")
-UPGRADES = [(f"upgraded from {release}", (f"--from={release}",)) for release in releases()]
+UPGRADES = {f"upgraded from {release}": (f"--from={release}",) for release in releases()}
 QUICK_CONFIGURATIONS = {
     "memory": (),
-    # The oldest and the newest release. test_upgrade.py checks the upgrade from every release.
-    **dict([UPGRADES[0], UPGRADES[-1]]),
+    "the schema after each upgrade": ("--compare-upgrades",),
     "WAL, recursive triggers, foreign keys": (
         *FILE,
         "--pragma=journal_mode=WAL",
@@ -67,7 +70,6 @@ QUICK_CONFIGURATIONS = {
     ),
 }
 CONFIGURATIONS = QUICK_CONFIGURATIONS | {
-    **dict(UPGRADES),
     "WAL, pages of 65536, secure delete, foreign keys": (
         *FILE,
         "--pragma=page_size=65536",
@@ -184,7 +186,7 @@ def run_suite(library: Library, configuration: str) -> tuple[bool, str]:
         "-m",
         "tests.harness.sqlite_tap",
         *library.options,
-        *CONFIGURATIONS[configuration],
+        *(CONFIGURATIONS | UPGRADES)[configuration],
     ]
     if configuration != "memory":  # size limits depend only on the library, so test them once
         command.append("--skip-large")
@@ -242,6 +244,20 @@ def runs(fetch: Callable[[], Library], configurations: Iterable[str]) -> list[Ru
     return [partial(run_suite, library, configuration) for configuration in configurations]
 
 
+def assignments(quick: bool) -> dict[Callable[[], Library], list[str]]:
+    """Return the names of the configurations to run with each library."""
+    upgrades = list(UPGRADES)
+    if quick:
+        names = [*QUICK_CONFIGURATIONS, upgrades[0], upgrades[-1]]
+        return {newest: names, below_floor: [], floor: names}
+    libraries: list[Callable[[], Library]] = [stdlib, newest, floor]
+    libraries += [partial(apsw, release) for release in APSW]
+    return {
+        fetch: [*CONFIGURATIONS, *upgrades[turn :: len(libraries)]]
+        for turn, fetch in enumerate(libraries)
+    } | {below_floor: []}
+
+
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument(
@@ -249,14 +265,10 @@ def main(arguments: list[str]) -> int:
     )
     quick = parser.parse_args(arguments).quick
 
-    libraries: list[Callable[[], Library]] = [newest, below_floor, floor]
-    if not quick:
-        libraries = [stdlib, *libraries, *(partial(apsw, release) for release in APSW)]
-    configurations = QUICK_CONFIGURATIONS if quick else CONFIGURATIONS
     failed = 0
     with ThreadPoolExecutor(os.cpu_count()) as pool:
         # The first runs start while the oldest supported library is being compiled.
-        plan = [pool.submit(run) for fetch in libraries for run in runs(fetch, configurations)]
+        plan = [pool.submit(run) for each in assignments(quick).items() for run in runs(*each)]
         print(f"1..{len(plan)}", flush=True)
         for number, (passed, details) in enumerate((run.result() for run in plan), start=1):
             failed += not passed

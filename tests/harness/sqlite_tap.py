@@ -3,6 +3,7 @@
     python -m tests.harness.sqlite_tap
         [--apsw] [--file | --attached | --shell] [--pragma NAME=VALUE]… [--from RELEASE]
         [--skip-large] [FILE…]
+    python -m tests.harness.sqlite_tap [--apsw] --compare-upgrades
 
 A test file is a script for the sqlite3 shell, with each statement's expected result in comments:
 
@@ -40,7 +41,7 @@ from typing import Any
 
 from alkstore.engines.installers import compose
 from tests.harness.ram_disk import temporary_files_in_ram
-from tests.harness.releases import MissingHistory, installer
+from tests.harness.releases import MissingHistory, installer, releases
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITE = ROOT / "tests/sql/sqlite"
@@ -279,6 +280,26 @@ def suite() -> list[Path]:
     return files
 
 
+def compare_upgrades(driver: Driver) -> int:
+    """Check that upgrading each release gives the schema of a new installation."""
+    current = compose("sqlite", ROOT / "sql")
+    old_installers = {release: installer(release, "sqlite") for release in releases()}
+    query = "SELECT name, sql FROM sqlite_schema"
+    with closing(driver.open(current)) as connection:
+        print(f"# SQLite {version(driver, connection)}")
+        expected = set(connection.execute(query))
+    failed = 0
+    for number, (release, old) in enumerate(old_installers.items(), start=1):
+        with closing(driver.open(f"{old}\n{current}")) as connection:
+            different = {name for name, _ in expected ^ set(connection.execute(query))}
+        failed += bool(different)
+        print(f"{'not ok' if different else 'ok'} {number} - upgraded from {release}")
+        for name in sorted(different):
+            print(f"#   {name} differs")
+    print(f"1..{len(old_installers)}")
+    return 1 if failed else 0
+
+
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--apsw", action="store_true", help="use apsw and its bundled SQLite")
@@ -294,12 +315,19 @@ def main(arguments: list[str]) -> int:
         help="install this release first, then upgrade",
     )
     parser.add_argument("--skip-large", action="store_true", help="skip large_payloads.sql")
+    where.add_argument(
+        "--compare-upgrades",
+        action="store_true",
+        help="instead of the suite, check the schema after an upgrade from each release",
+    )
     parser.add_argument("files", nargs="*", type=Path)
     options = parser.parse_args(arguments)
 
     driver = apsw_driver() if options.apsw else STDLIB
     pragmas = "\n".join(f"PRAGMA {pragma};" for pragma in options.pragma)
     try:
+        if options.compare_upgrades:
+            return compare_upgrades(driver)
         old_release = installer(options.old_release, "sqlite") if options.old_release else ""
     except MissingHistory as reason:
         print(f"1..0 # SKIP {reason}")
