@@ -1,4 +1,4 @@
-"""Every Python example of a guide can be copied with its imports, and runs on both engines."""
+"""The guides' Python examples have their imports and suit both engines, with grants kept apart."""
 
 import ast
 import builtins
@@ -42,3 +42,10 @@ def test_an_example_imports_what_it_uses(guide):
 def test_no_example_has_the_placeholders_of_one_driver(guide):
     for block in blocks(guide.read_text(), "python"):
         assert not re.search(r"(VALUES \(|= )(\?|%s)", block), block
+
+
+@pytest.mark.parametrize("guide", GUIDES, ids=lambda path: path.stem)
+def test_a_guide_with_python_examples_names_grants_only_in_their_section(guide):
+    text = guide.read_text()
+    if blocks(text, "python"):
+        assert not re.findall(r"`grant_\w+`", text.partition("\n## Grants on PostgreSQL\n")[0])
