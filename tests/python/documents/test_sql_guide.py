@@ -1,0 +1,167 @@
+"""The recipes of docs/guides/sql.md return what their comments show, with the grants they name."""
+
+import re
+
+import psycopg
+import pytest
+
+from tests.python.documents.guides import AT_ONCE, at_once, for_engine, granted, read, run_sql
+from tests.python.documents.test_readme import blocks
+from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.workers import count, is_gone
+
+PAGE = read("guides/sql", "sql")
+RECIPES = {
+    section.partition("\n")[0]: found
+    for section in PAGE.split("\n## ")
+    if (found := blocks(section, "sql"))
+}
+# These three have their own tests.
+[DEBOUNCE] = RECIPES.pop("Debounce a job")
+CREATE_BATCH, CANCEL_BATCH = RECIPES.pop("Cancel a nested batch")
+PAUSE, RESUME = RECIPES.pop("Pause a schedule and make up a run")
+
+# The last line of a statement, and the result that it shows. A function's body is indented.
+LAST_LINE = re.compile(r"^\S.*;(?:  -- (.*))?$", re.MULTILINE)
+
+
+@pytest.fixture
+def check(store, engine, target):
+    """Runs a block, and compares each statement's rows with its comment."""
+
+    def check(block):
+        script = for_engine(engine, block)
+        shown = LAST_LINE.findall(script)
+        assert sum(map(bool, shown)) == script.count("--")
+        rows = run_sql(block, target, LAST_LINE.sub(r"\g<0>\nSELECT '<end>';", script))
+        results = [each.strip(", ") for each in ", ".join(rows).split("<end>")[:-1]]
+        assert [want and got for want, got in zip(shown, results, strict=True)] == shown
+
+    return check
+
+
+def claim(store, queue):
+    return store.queue(queue).claim_batch("a test", 100)
+
+
+@pytest.mark.parametrize("heading", RECIPES)
+def test_a_recipe_returns_what_is_shown(check, heading):
+    for block in RECIPES[heading]:
+        check(block)
+
+
+@pytest.mark.parametrize("hours", [0, 2])
+def test_only_the_last_skipped_run_is_made_up(check, store, target, hours):
+    clock = Clock(target)
+    check(PAUSE)
+    clock.advance(hours * 3600 + 60)
+    check(RESUME if hours else RESUME.replace("2|paused", "0|"))
+    assert [job.run_at for job in claim(store, "emails")] == ([after(7200)] if hours else [])
+
+
+# -- Debouncing
+
+
+@pytest.fixture
+def change(check):
+    return lambda version: check(DEBOUNCE.replace('{"version": 1}', str(version)))
+
+
+def test_the_last_change_runs_after_the_delay_and_after_the_running_job(change, store, target):
+    clock = Clock(target)
+    for version in (1, 2):
+        change(version)
+        clock.advance(29)
+        assert claim(store, "index") == []
+    clock.advance(1)
+    [running] = claim(store, "index")
+    change(3)
+    clock.advance(30)
+    assert claim(store, "index") == []
+    assert running.ack()
+    assert [job.payload for job in (running, *claim(store, "index"))] == [2, 3]
+
+
+def test_changes_postpone_a_job_by_at_most_five_minutes(change, store, target):
+    clock = Clock(target)
+    for version, wait_s in [(1, 290), (2, 11), (3, 30)]:
+        change(version)
+        clock.advance(wait_s)
+    [first] = claim(store, "index")
+    assert (first.payload, first.run_at, first.ack()) == (2, after(300), True)
+    assert [job.payload for job in claim(store, "index")] == [3]
+
+
+@pytest.fixture
+def producer(store, target):
+    """The URL of a role that has created the function, and debounced job 1."""
+    Clock(target)
+    with granted(DEBOUNCE, target) as url:
+        with psycopg.connect(url) as connection:
+            connection.execute(for_engine("postgres", DEBOUNCE))
+        yield url
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_concurrent_changes_with_any_payload_type_share_one_job(producer, store, engine):
+    def change(number):
+        kind = ["text", "json", "jsonb"][number % 3]
+        with psycopg.connect(producer) as connection:
+            connection.execute(f"SELECT debounce('q', %s, %s::{kind})", ["k" * 246, "[1]"])
+
+    at_once(change, [(number,) for number in range(AT_ONCE)])
+    assert count(store, engine, "queue = 'q'") == 1
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_the_loop_ends_if_its_snapshot_misses_the_waiting_job(producer, store):
+    with psycopg.connect(producer, options="-c statement_timeout=60s") as connection:
+        connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
+        connection.execute("SELECT 1")
+        store.queue("q").enqueue(1, unique_key="k")
+        with pytest.raises(psycopg.errors.SerializationFailure):
+            connection.execute("SELECT debounce('q', 'k', '2')")
+
+
+# -- Cancelling a nested batch
+
+
+@pytest.fixture
+def reports(check, store):
+    check(CREATE_BATCH)
+    return store.queue("reports")
+
+
+def test_one_call_cancels_a_small_batch_with_running_children(reports, check, store, engine):
+    running = claim(store, "parts")
+    check(CANCEL_BATCH)
+    assert [job.ack() for job in running] == [False, False]
+    assert count(store, engine, "true") == 0
+
+
+def test_no_parent_starts_between_the_steps(reports, store, engine, target):
+    step = for_engine(engine, CANCEL_BATCH).replace("1000", "1")
+    while run_sql(CANCEL_BATCH, target, step)[0].endswith(("|f", "|0")):
+        assert claim(store, "reports") == []
+    assert count(store, engine, "true") == 0
+
+
+def test_cancelling_the_children_starts_the_parent_unless_it_is_paused(reports, store):
+    reports.pause()
+    assert all(map(store.queue("parts").cancel, (3, 4)))
+    assert claim(store, "reports") == []
+    reports.resume()
+    assert [job.id for job in claim(store, "reports")] == [2]
+
+
+def test_cancelling_the_parent_leaves_its_children(reports, check, store, engine):
+    assert reports.cancel(1)
+    check(CANCEL_BATCH.replace("-- 4|", "-- 0|"))
+    assert count(store, engine, "true") == 3
+
+
+def test_cancelling_the_inner_batch_starts_the_outer_parent(reports, check, store):
+    check(CANCEL_BATCH.replace("'reports', 1", "'reports', 2").replace("-- 4|", "-- 3|"))
+    assert is_gone(store.queue("parts"), 3, 4)
+    assert [child.outcome for child in reports.get_children(1)] == ["cancelled"]
+    assert [job.id for job in claim(store, "reports")] == [1]
