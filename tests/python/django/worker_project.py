@@ -7,6 +7,7 @@ import signal
 import sys
 import time
 from importlib import import_module
+from unittest.mock import patch
 
 import django
 from django.conf import settings
@@ -19,6 +20,7 @@ import alkstore
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.tasks import current_job, declared_settings, on_dead, run, task_options
+from alkstore.worker import in_flight
 
 settings.configure(
     INSTALLED_APPS=["alkstore.django", "shop"],
@@ -113,6 +115,13 @@ def checkpoint():
     Order.objects.create(email=f"progress {current_job().progress}")
 
 
+@task_options(max_attempts=2)  # a job with one attempt is never prefetched
+@task
+def note_next_job():
+    following = store.queue("default").get_job(current_job().id + 1)
+    Order.objects.create(email=f"{current_job().serial_key} {following and following.state}")
+
+
 def take_notes():
     notes = sorted(Order.objects.values_list("email", flat=True))
     Order.objects.all().delete()
@@ -153,6 +162,19 @@ def progress():
     checkpoint.enqueue()
     call_command("alkstore_worker", "default", burst=True, scheduler=False)
     assert take_notes() == ["progress 1"]
+
+
+def prefetched_keys():
+    for flags, state in [([], "pending"), (["--prefetch-keys"], "processing")]:
+        for key in "abb":
+            note_next_job.using(serial_key=key).enqueue()
+        with (
+            patch.object(in_flight.InFlight, "_prefetch_target", return_value=100),
+            patch.object(in_flight, "_STALE_AFTER_S", 600),
+        ):
+            options = {"concurrency": 1, "burst": True, "scheduler": False}
+            call_command("alkstore_worker", "default", *flags, **options)
+        assert take_notes() == [f"a {state}", "b None", "b pending"]
 
 
 def periodic():
@@ -241,6 +263,7 @@ if __name__ == "__main__":
     for case in (
         threads,
         progress,
+        prefetched_keys,
         periodic,
         own_worker,
         processes,

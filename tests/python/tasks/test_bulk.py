@@ -1,14 +1,19 @@
 """Jobs with equal options share a call on PostgreSQL, and keep their order, options and parents."""
 
 import asyncio
+from contextlib import closing
+from urllib.parse import urlsplit
 
 import psycopg
 import pytest
 
-from alkstore import InvalidOption, InvalidPayload
+from alkstore import InvalidOption, InvalidPayload, Unavailable
 from alkstore.calls import payloads, postgres, run_script
 from alkstore.runner import bulk
+from alkstore.tasks import App
 from alkstore.testing import enqueued
+from tests.harness.proxy import Proxy
+from tests.python.helpers.waiting import until
 
 TEXT = 'a\n"b",\\ é %s $1::text alkstore.x'
 
@@ -100,3 +105,36 @@ def test_the_statements_are_too_cheap_for_jit_compilation(pg_url):
                 f"EXPLAIN (FORMAT JSON) {call.sql}", call.values
             ).fetchone()
             assert plan["Plan"]["Total Cost"] < 50_000  # half of the default jit_above_cost
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+@pytest.mark.parametrize("is_async", [False, True], ids=["sync", "async"])
+@pytest.mark.parametrize("kind", ["plain", "tenants", "parent"])
+def test_a_lost_reply_raises_and_adds_every_job_once(part, installed_target, kind, is_async):
+    with (
+        Proxy("127.0.0.1", urlsplit(installed_target).port) as proxy,
+        closing(App(proxy.url(installed_target))) as app,
+    ):
+
+        @app.task(name="part", queue="q")
+        def far(n: int, text: str = ""):
+            pass
+
+        tasks = [far if kind == "plain" else far.using(tenant=n // 40) for n in range(120)]
+        calls = [task.prepare(n) for n, task in enumerate(tasks)]
+
+        def enqueue():
+            if kind == "parent":
+                batch = far.after(calls[1:])
+                return asyncio.run(batch.aenqueue(0)) if is_async else batch.enqueue(0)
+            return asyncio.run(far.aenqueue_batch(calls)) if is_async else far.enqueue_batch(calls)
+
+        lost = proxy.cut_reply(b"SELECT 120\0")  # the command tag after the new IDs
+        with pytest.raises(Unavailable):
+            enqueue()
+        assert lost.caught.is_set()
+        assert [call["n"] for call in until(lambda: enqueued(part))] == list(range(120))
+        if kind == "parent":
+            assert part.get_progress(1).remaining == 119
+        enqueue()  # on a new connection
+        assert len(enqueued(part)) == 240

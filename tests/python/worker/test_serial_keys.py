@@ -3,13 +3,16 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from contextlib import closing
 from math import inf
 
 import pytest
 
 from alkstore import InvalidOption, Retry, Worker
+from alkstore.tasks import App
 from alkstore.worker import completer, dispatcher, in_flight
 from alkstore.worker.in_flight import InFlight
+from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Calls, is_gone, record, running
 
@@ -94,3 +97,79 @@ def test_prefetched_keys_stay_in_order_with_two_workers_and_retries(store):
 def test_prefetch_keys_needs_prefetching(store):
     with pytest.raises(InvalidOption, match="prefetch_keys conflicts with prefetch=0"):
         Worker(store, {"q": print}, prefetch=0, prefetch_keys=True)
+
+
+@pytest.mark.parametrize("is_noticed", [False, True], ids=["unnoticed", "after a heartbeat"])
+def test_cancelling_a_prefetched_job_frees_its_key(
+    store, gate, always_prefetch, monkeypatch, is_noticed
+):
+    queue, claims, add = store.queue("q"), {}, InFlight.add
+
+    def note(in_flight, jobs, round_s=None):
+        claims.update({claimed.job.id: claimed for claimed in jobs})
+        add(in_flight, jobs, round_s)
+
+    monkeypatch.setattr(InFlight, "add", note)
+    first, cancelled, *later = [queue.enqueue(1, serial_key=key) for key in "abbb"]
+    with running(store, {"q": gate}, prefetch_keys=True, poll_s=0.1):
+        until(lambda: gate.begun and cancelled in claims)
+        assert queue.cancel(cancelled)
+        if is_noticed:
+            claims[cancelled].heartbeat_at = 0
+            until(lambda: claims[cancelled].lost)
+        gate.open()
+        until(lambda: is_gone(queue, first, *later))
+    assert gate.begun == ([first, *later] if is_noticed else [first, cancelled, *later])
+
+
+def test_a_change_runs_after_the_prefetched_job_that_it_could_not_replace(
+    store, target, gate, always_prefetch
+):
+    queue, clock, versions = store.queue("q"), Clock(target), []
+
+    def handle(job):
+        gate(job)
+        versions.extend(job.payload["args"])
+
+    with closing(App(target)) as app:
+
+        @app.task(name="index", queue="q")
+        def index(version: int):
+            pass
+
+        change = index.using(unique_key="document", debounce_s=5).enqueue
+        index.enqueue(0)
+        prefetched = change(1)
+        clock.advance(6)
+        with running(store, {"q": handle}, prefetch_keys=True, poll_s=0.1):
+            until(lambda: gate.begun and record(queue, prefetched).attempts)
+            last = change(2)
+            clock.advance(6)
+            assert queue.claim_one("another worker") is None
+            change(3)
+            gate.open()
+            until(lambda: is_gone(queue, prefetched))
+            clock.advance(6)
+            until(lambda: 3 in versions and is_gone(queue, last))
+    assert versions == [0, 1, 3]
+
+
+def test_tenants_with_the_same_prefetched_keys_keep_their_own_order(store, always_prefetch):
+    base, done = store.queue("q"), defaultdict(list)
+    blocked, limited = base.tenant("blocked"), base.tenant("limited")
+    _, waiting = blocked.enqueue_batch([1, 2], serial_key="a")
+    assert blocked.claim_one("another worker")
+    limited.set_limit(concurrency=1)
+    jobs = {
+        (queue.name, key): queue.enqueue_batch(range(3), serial_key=key)
+        for queue in (base, base.tenant("acme"), limited)
+        for key in "abc"
+    }
+
+    def handle(job):
+        done[job.queue, job.serial_key].append(job.id)
+
+    with running(store, {"q": handle}, concurrency=2, prefetch_keys=True, tenants=True, poll_s=0.1):
+        until(lambda: all(is_gone(store.queue(name), ids[-1]) for (name, _), ids in jobs.items()))
+    assert done == jobs
+    assert record(blocked, waiting).attempts == 0
