@@ -14,9 +14,9 @@ from .calls.payloads import MESSAGE_LIMIT, byte_size, with_explanation
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx, Tx
 from .engines.interface import BaseStore
-from .engines.wakeup import Wakeup
 from .errors import AlkstoreError, InvalidPayload, Unavailable
 from .stop import StopToken, UntilStopped, token_or_default
+from .wakeup import Wakeup
 
 
 class MessageCalls(BaseStore[Tx]):

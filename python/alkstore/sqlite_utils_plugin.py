@@ -23,6 +23,6 @@ def install_in(db: sqlite_utils.Database) -> None:
 @sqlite_utils.hookimpl
 def register_commands(cli: click.Group) -> None:
     # Imported late, because the sqlite-utils library loads its plugins even without a command line.
-    from .sqlite_utils_commands import commands
+    from .cli.sqlite_utils_commands import commands
 
     cli.add_command(commands())

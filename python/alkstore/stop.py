@@ -11,7 +11,7 @@ from types import FrameType
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from .calls.arguments import Duration, any_seconds
-from .engines.wakeup import Wakeup
+from .wakeup import Wakeup
 
 T_co = TypeVar("T_co", covariant=True)
 

@@ -21,6 +21,7 @@ from tests.lint import (
     layers,
     pgspot,
     postgres,
+    private_sql,
     sqlite,
     upgrade_steps,
 )
@@ -35,6 +36,7 @@ def main() -> int:
         # per_node.sql creates its own schema and is not part of an installation.
         if file.name != "per_node.sql"
     }
+    guide = private_sql.GUIDE.read_text(encoding="utf-8")
     problems = [
         *(postgres.check(files) or citus.check(files) + claim_conditions.check(files)),
         *pgspot.check(SQL),
@@ -44,6 +46,7 @@ def main() -> int:
         *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
         *(f"python/alkstore: {text}" for text in layers.check_size(layers.PACKAGE)),
+        *(f"docs/development.md: {text}" for text in private_sql.check(layers.PACKAGE, guide)),
     ]
     try:
         problems += [f"sql/postgres: {text}" for text in missing_steps()]

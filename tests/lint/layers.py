@@ -16,13 +16,14 @@ PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
 # from those below it. docs/development.md shows the same table.
 LAYERS = {
     "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
-    "sqlite_utils_commands tasks runner __main__",
+    "tasks runner __main__",
     "exports": "__init__",
     "runtime": "worker loops",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",
     "consumers": "consume",
     "jobs and locks": "job locks",
-    "engines": "engines target stop",
+    "engines": "engines target",
+    "waiting": "stop wakeup",
     "calls": "calls errors",
 }
 
@@ -34,7 +35,7 @@ INTEGRATIONS = {
     "django": "runner web",
     "tasks": "runner",
     "web": "ops",
-    "runner": "ops",
+    "runner": "",
     "ops": "runner",
 }
 
@@ -44,7 +45,7 @@ DEFERRED = {(".outbox", "worker")}
 # Modules that need an optional dependency, and the only modules outside them that may import them.
 EXTRAS = {
     ".sqlite_utils_plugin": (),
-    ".sqlite_utils_commands": (".sqlite_utils_plugin",),
+    ".cli.sqlite_utils_commands": (".sqlite_utils_plugin",),
     ".django": (),
     ".tasks": (".testing", ".cli.commands.workers"),  # both only for type checking
     ".web": (".cli.commands.web", ".django.urls"),

@@ -30,8 +30,8 @@ _PART = re.compile(r"([0-9]+(?:\.[0-9]+)?|\.[0-9]+) *([A-Za-z]+) *")
 
 _SPEC_UNITS = {"d": 86400, "h": 3600, "m": 60, "s": 1}
 _ADVERBS = {"minutely": "minute", "hourly": "hour", "daily": "day", "weekly": "week"}
-_CALENDAR = r"monthly|quarterly|yearly|annually|[0-9]* ?(?:mo|months?|y|yrs?|years?)"
-_CRON = r"(?:(?:cron_)?tz=\S+ )?[0-9*][0-9*/,-]* [0-9*][0-9*/,-]*(?: [0-9a-z*/,?#-]+){3,5}"
+MONTHS_OR_YEARS = r"monthly|quarterly|yearly|annually|[0-9]* ?(?:mo|months?|y|yrs?|years?)"
+CRON = r"(?:(?:cron_)?tz=\S+ )?[0-9*][0-9*/,-]* [0-9*][0-9*/,-]*(?: [0-9a-z*/,?#-]+){3,5}"
 
 _GRAMMAR = (
     "The format is @every, one space, a whole number and one unit: "
@@ -98,10 +98,10 @@ def invalid_spec(spec: object) -> InvalidSpec:
 
 def _advice(spec: str) -> str:
     text = " ".join(spec.lower().strip().strip("'\"").split())
-    if re.fullmatch(_CRON, text):
+    if re.fullmatch(CRON, text):
         return f"Cron expressions are not supported. {_GUIDE}"
     text = re.sub(r"^@? ?(?:every ?)?|,| and", "", text)
-    if re.fullmatch(_CALENDAR, text):
+    if re.fullmatch(MONTHS_OR_YEARS, text):
         return f"Months and years are not supported, because their length varies. {_GUIDE}"
     if re.fullmatch(r"[1-9][0-9]{0,8}", text):
         return f"The unit is missing, as in '@every {text}s'. {_GRAMMAR}"

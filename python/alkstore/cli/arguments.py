@@ -20,11 +20,11 @@ from ..calls.arguments import (
 )
 from ..errors import InvalidName
 from ..ops.connections import connect_views, open_existing_store
-from ..ops.durations import DURATION_HELP, duration
 from ..ops.timestamps import timestamp
 from ..ops.views import Views
 from ..outbox import Outbox
 from ..queue import Queue
+from ..runner.durations import DURATION_HELP, duration
 from ..store import Store
 from ..target import is_postgres
 from .errors import UsageError

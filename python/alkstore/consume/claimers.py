@@ -20,8 +20,8 @@ from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.interface import BaseStore, Session
 from ..engines.notifier import Subscription
 from ..engines.retries import Backoff, is_permanent
-from ..engines.wakeup import Wakeup
 from ..errors import Unavailable
+from ..wakeup import Wakeup
 from .claimed_job import ClaimedJob, fetch_medium_payloads, to_handles
 from .maintenance import QueueActivity
 from .rotation import Claimer, Rotation

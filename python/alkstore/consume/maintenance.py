@@ -12,8 +12,8 @@ from math import inf
 
 from ..calls import CheckIn, batches
 from ..engines.interface import Engine, Session
-from ..engines.wakeup import Wakeup
 from ..errors import Busy, StoreClosed, Unavailable
+from ..wakeup import Wakeup
 
 _INITIAL_DELAY_S = 1.0  # a worker that exits sooner checks in only if it has run jobs
 _CHECK_IN_INTERVAL_S = 10.0

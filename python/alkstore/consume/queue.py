@@ -13,10 +13,10 @@ from ..calls import Round, run_script
 from ..calls.transaction import Tx
 from ..engines.interface import BaseStore, Engine, Session
 from ..engines.retries import is_permanent
-from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError
 from ..job import JobHandle
 from ..stop import StopToken
+from ..wakeup import Wakeup
 from .claimed_job import (
     ClaimedJob,
     UnreadablePayload,

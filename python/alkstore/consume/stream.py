@@ -15,11 +15,11 @@ from ..engines.adapters import sqlstate
 from ..engines.interface import BaseStore
 from ..engines.notifier import Subscription
 from ..engines.retries import Backoff, is_permanent
-from ..engines.wakeup import Wakeup
 from ..errors import AlkstoreError, Busy, InvalidOption, LockHeld, LockLost, Unavailable
 from ..job import Delivery, Event
 from ..locks import Lock, unique_owner
 from ..stop import StopToken
+from ..wakeup import Wakeup
 
 _LOCK_TTL_S = 15  # the lock's ttl_s, which is how long a standby waits after a reader crashes
 _SAVE_INTERVAL_S = 1.0  # how often the offset is saved while events keep arriving

@@ -22,8 +22,8 @@ from contextlib import AbstractContextManager, contextmanager
 from typing import TypeVar
 
 from ..errors import StoreClosed
+from ..wakeup import Wakeup
 from .retries import Backoff, LogThrottle
-from .wakeup import Wakeup
 
 S = TypeVar("S", bound="Subscription")
 

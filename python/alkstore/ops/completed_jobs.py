@@ -10,7 +10,7 @@ from heapq import nlargest
 from ..errors import InvalidOption
 from .job_filter import JobFilter, in_period, text_criteria
 from .job_order import Position, Reading, fits
-from .job_search import JobPage, Matches, Pace, decode, encode, invalid_cursor
+from .job_search import JobPage, Matches, Pace, decode, invalid_cursor, read_page
 from .json_text import TASK_CHARS, task_name
 from .views import PREVIEW_CHARS, Row, Views
 
@@ -48,20 +48,9 @@ def find_completed(
     start = first if after is None else decode(after, search)
     if len(start.key) not in (0, 2) or not all(map(fits, ("ended_at", "job_id"), start.key)):
         raise invalid_cursor(after)
-    found: Matches = []
-    position: Position | None = start
     step = partial(_step, views, filter, limit + 1, whole)
     pace = Pace(views, limit + 1, is_timed=time_limit_s is not None)
-    while position is not None:
-        matches, position = pace.run(partial(step, position))
-        found += matches
-        if len(found) > limit:
-            position = found[limit - 1][0]
-        if len(found) > limit or time.monotonic() >= deadline:
-            break
-    cursor = None if position is None else encode(position, search)
-    jobs = [job for _, job in found[:limit]]
-    return JobPage(views.now(), jobs, cursor, cursor is not None and len(jobs) < limit)
+    return read_page(views, pace, step, start, limit=limit, deadline=deadline, search=search)
 
 
 def queues_in(views: Views, source: str, order: str, limit: int) -> list[str]:

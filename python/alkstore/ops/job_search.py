@@ -76,10 +76,24 @@ def find_jobs(
         return JobPage(views.now(), [job for job in jobs if _matches(filter, job)], None, False)
 
     # One job more than the limit shows whether there is a next page.
-    found: Matches = []
     wanted = min(limit + 1, _MAX_FOUND_ON_ROUTER if views.is_router else _MAX_FOUND)
     step = partial(_step, views, filter, order, wanted, whole)
     pace = Pace(views, wanted, is_timed=time_limit_s is not None)
+    return read_page(views, pace, step, position, limit=limit, deadline=deadline, search=search)
+
+
+def read_page(
+    views: Views,
+    pace: Pace,
+    step: Callable[..., tuple[Matches, Reading]],
+    position: Position | None,
+    *,
+    limit: int,
+    deadline: float,
+    search: str,
+) -> JobPage:
+    """Call `step(position, size)` until the page is full, the list ends or the deadline passes."""
+    found: Matches = []
     while True:
         matches, position = pace.run(partial(step, position))
         found += matches

@@ -12,7 +12,7 @@ from argparse import ArgumentTypeError
 from datetime import UTC, date, datetime, time, timedelta, timezone
 
 from ..calls.arguments import unix_seconds
-from .durations import duration
+from ..runner.durations import duration
 from .formatting import format_iso
 
 _DATE = r"\d{4}-\d\d-\d\d | \d{8} | \d{4}-W\d\d(?:-\d)? | \d{4}W\d\d\d?"

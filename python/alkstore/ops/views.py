@@ -10,7 +10,7 @@ from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
-from ..calls.arguments import may_have_tenants, split_tenant, tenant_prefix
+from ..calls.arguments import NOTICE_TENANT, may_have_tenants, split_tenant, tenant_prefix
 from ..calls.rows import ATTEMPT_COLUMNS
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
@@ -72,8 +72,6 @@ _STREAMS_SOURCE = """
 (SELECT stream FROM alkstore.streams UNION SELECT stream FROM alkstore.consumers) names
 LEFT JOIN alkstore.streams USING (stream) LEFT JOIN alkstore.consumers USING (stream)
 ORDER BY stream, consumer"""
-
-_NOTICE_TENANT = "__alkstore_notices"
 
 _PERIODS = {1: "second", 60: "minute", 3600: "hour", 86400: "day"}
 
@@ -447,7 +445,7 @@ def is_in_queue(name: str, queue: str | None) -> bool:
 
 def _limiting_queue(name: str) -> str:
     """Return the base queue whose shared and per-tenant limits apply, or "" if none does."""
-    return "" if split_tenant(name)[1] == _NOTICE_TENANT else base_queue(name)
+    return "" if split_tenant(name)[1] == NOTICE_TENANT else base_queue(name)
 
 
 def _has_backlog(row: Row) -> bool:

@@ -2,5 +2,6 @@
 
 It imports neither of them. `application.AppWorker` runs an `Application`. A command declares its
 options with `options.add_options`, and calls `run.run` with a function that loads the application.
-Producers import only `attempts`, `calendars` and `declarations`, which must not import the worker.
+A program that only enqueues imports many of these modules, and those must not import the worker.
+tests/python/tasks/test_producer_imports.py lists them.
 """

@@ -13,7 +13,7 @@ from typing import Any, Literal, TypeAlias
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from ..calls.arguments import short_repr
-from ..calls.specs import invalid_spec
+from ..calls.specs import CRON, MONTHS_OR_YEARS, invalid_spec
 from ..errors import InvalidOption, InvalidSpec
 from .cron_syntax import ALIASES, StoredExpression, normalize, step_warnings
 
@@ -213,13 +213,18 @@ def validate_schedule(schedule: Schedule) -> Schedule:
     """Return the schedule, or raise InvalidSpec. This does not use the database."""
     if isinstance(schedule, Daily | Cron) or interval_s(schedule):
         return schedule
-    error = invalid_spec(schedule)
     calendars = "For a calendar, pass Cron('30 7 * * 1-5', ZONE) or Daily('03:00', ZONE)."
-    # These are calendars, so the binding's advice about intervals does not help.
-    if re.search("Cron expressions|Months and years|'@(hourly|daily|weekly)'", str(error)):
+    if _resembles_calendar(schedule):  # the advice about intervals would not help
         raise _invalid(schedule, f"is not an interval such as '@every 5m'. {calendars}")
+    error = invalid_spec(schedule)
     error.args = (f"{error} {calendars}",)
     raise error
+
+
+def _resembles_calendar(spec: object) -> bool:
+    text = " ".join(spec.lower().split()).strip("'\" ") if isinstance(spec, str) else ""
+    pattern = f"{CRON}|@? ?(every ?)?({MONTHS_OR_YEARS})|@(hourly|daily|weekly)"
+    return re.fullmatch(pattern, text) is not None
 
 
 def interval_s(spec: object) -> int:

@@ -10,8 +10,8 @@ from typing import Any, NamedTuple
 
 from ..calls.arguments import at_least, public_name, seconds, sized_name
 from ..errors import AlkstoreError, InvalidName, InvalidOption
-from ..ops.durations import duration
-from ..ops.http import parse_address
+from .durations import duration
+from .http import parse_address
 
 
 class Options(NamedTuple):

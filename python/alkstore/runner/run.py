@@ -15,12 +15,12 @@ from typing import Any
 from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
 from ..loops import replaces_default_loop
-from ..ops.http import serving
 from ..stop import StopToken, stop_on_signals
 from ..worker import Worker
 from ..worker.log_escapes import escape_controls
 from . import reload
 from .application import Application, AppWorker, FindRoute
+from .http import serving
 from .logs import configure_logging
 from .options import Options, flush_each_line
 from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals

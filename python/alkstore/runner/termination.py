@@ -13,8 +13,8 @@ from contextlib import contextmanager, suppress
 from types import FrameType
 from typing import NoReturn
 
-from ..engines.wakeup import Wakeup
 from ..stop import _HANGUP, _SIGNALS
+from ..wakeup import Wakeup
 
 log = logging.getLogger("alkstore")
 

@@ -20,9 +20,9 @@ from ..consume.claimers import Claimers, Reply
 from ..consume.rotation import ROTATION_S, Claimer
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
-from ..engines.wakeup import Wakeup
 from ..errors import WorkerStalled
 from ..stop import StopToken
+from ..wakeup import Wakeup
 from .burst import Burst
 from .completer import Completer
 from .executors import Executor, start_executors

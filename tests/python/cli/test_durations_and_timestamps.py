@@ -12,8 +12,8 @@ from itertools import groupby
 
 import pytest
 
-from alkstore.ops.durations import duration
 from alkstore.ops.timestamps import timestamp
+from alkstore.runner.durations import duration
 
 ROUNDS = 2000
 NOISE = "0123456789" * 2 + "-+:., TZWmshdMe_/\r\u2212\u0663"

@@ -16,7 +16,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli.commands import installation
+from alkstore.ops import move as move_module
 from alkstore.ops.connections import connect_views
 from tests.harness import releases
 from tests.model import drivers
@@ -275,7 +275,7 @@ def test_every_table_is_either_copied_or_deliberately_skipped(pg_url: str) -> No
     sql = "SELECT tablename FROM pg_tables WHERE schemaname = 'alkstore'"
     with psycopg.connect(pg_url) as connection:
         assert {name for (name,) in connection.execute(sql)} == {
-            *installation._TABLES,
+            *move_module._TABLES,
             *("_batch_tally", "_deletion_scan", "_lock", "_receipt", "_setting"),
         }
 
@@ -329,7 +329,7 @@ def test_both_databases_are_locked_against_writes_during_the_move(
     pg_url: str,
 ) -> None:
     alkstore.install(sqlite_path)
-    copy_table = installation._copy_table
+    copy_table = move_module._copy_table
 
     def look(source: Any, target: Any, table: str, within: str) -> int:
         with (
@@ -343,7 +343,7 @@ def test_both_databases_are_locked_against_writes_during_the_move(
                 there.execute("SELECT alkstore.enqueue('q', '1')")
         return copy_table(source, target, table, within)
 
-    monkeypatch.setattr(installation, "_copy_table", look)
+    monkeypatch.setattr(move_module, "_copy_table", look)
     assert run(capsys, "move", str(sqlite_path), pg_url)[0] == 0
 
 

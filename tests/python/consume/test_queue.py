@@ -18,7 +18,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Queue, Store
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.python.helpers.consumers import (
     SOON,
     Consumer,

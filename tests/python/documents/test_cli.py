@@ -12,7 +12,7 @@ import pytest
 
 import alkstore
 from alkstore.cli import main as cli
-from alkstore.sqlite_utils_commands import commands
+from alkstore.cli.sqlite_utils_commands import commands
 from tests.python.cli.test_database_selection import GRANTS, parsers
 from tests.python.documents.test_readme import BLOCK, ROOT, lines, run, sessions
 from tests.python.helpers.clock import Clock

@@ -22,7 +22,7 @@ from alkstore.consume.claimers import Claimers
 from alkstore.engines.notifier import Notifier
 from alkstore.engines.postgres.notifier import _Channels
 from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
 

@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lint import engine_parity, layers, pgspot, postgres, sqlite, upgrade_steps
+from tests.lint import engine_parity, layers, pgspot, postgres, private_sql, sqlite, upgrade_steps
 
 # -- PostgreSQL -----------------------------------------------------------------------------------
 
@@ -298,15 +298,41 @@ def test_imports_that_break_the_layers_are_reported(tmp_path: Path) -> None:
     graph = layers.imports(tmp_path)
     assert list(layers.check(graph)) == [
         "modules import each other: .errors, .job, .queue",
-        ".calls.sqlite (calls) imports .stop (engines), which is above it",
+        ".calls.sqlite (calls) imports .stop (waiting), which is above it",
         ".errors (calls) imports .job (jobs and locks), which is above it",
         ".job (jobs and locks) imports .queue (binding), which is above it",
         ".new is in no layer: add it to LAYERS in tests/lint/layers.py",
-        ".stop (engines) imports .sqlite_utils_plugin (integrations), which is above it",
-        ".stop (engines) imports .web (integrations), which is above it",
+        ".stop (waiting) imports .sqlite_utils_plugin (integrations), which is above it",
+        ".stop (waiting) imports .web (integrations), which is above it",
         ".stream (binding) imports .worker (runtime), which is above it",
         ".calls.postgres describes calls, and imports psycopg",
         ".calls.sqlite describes calls, and imports sqlite3",
         ".stop imports .sqlite_utils_plugin, which is an extra",
         ".stop imports .web, which is an extra",
+    ]
+
+
+def test_runner_may_not_import_ops_and_stop_may_not_import_an_engine() -> None:
+    graph = {".runner.run": {".ops.views"}, ".ops.bulk": {".runner.http"}, ".stop": {".engines.x"}}
+    assert list(layers.check(graph)) == [
+        ".runner.run imports .ops, which INTEGRATIONS does not allow",
+        ".stop (waiting) imports .engines (engines), which is above it",
+    ]
+
+
+def test_unlisted_and_unused_private_sql_is_reported(tmp_path: Path) -> None:
+    (tmp_path / "a.py").write_text(
+        '"""alkstore._in_docstring"""  # alkstore._in_comment\n'
+        'run(f"SELECT alkstore._now() FROM alkstore.jobs, alkstore._jobs_by_{view}")\n'
+        'run("SELECT * FROM __alkstore_lock WHERE name = ?", "__alkstore_scheduler")\n'
+    )
+    (tmp_path / "b.py").write_text('sql = "SELECT alkstore._now()"')
+    guide = (
+        f"{private_sql.HEADING}\n| `_now`, `_jobs_by_*`, `_job` | `a.py` | Not `_lock`. |\n"
+        "## Another section\n| `_now` | `b.py` | |\n"
+    )
+    assert list(private_sql.check(tmp_path, guide)) == [
+        "a.py uses the private SQL object _lock: use a public one, or list it",
+        "b.py uses the private SQL object _now: use a public one, or list it",
+        "a.py does not use the private SQL object _job: remove it from the list",
     ]

@@ -7,7 +7,7 @@ import pytest
 
 from alkstore import Unavailable
 from alkstore.consume import claimers, rotation
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running
 

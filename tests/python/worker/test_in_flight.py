@@ -13,7 +13,7 @@ from alkstore import StopToken, Store, Unavailable, VersionMismatch
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.interface import Session
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.heartbeats import Heartbeats
 from alkstore.worker.in_flight import InFlight

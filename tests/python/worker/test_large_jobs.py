@@ -12,7 +12,7 @@ from alkstore import StopToken, Unavailable
 from alkstore.calls import postgres
 from alkstore.consume import claimed_job, claimers, rotation
 from alkstore.consume.claimers import Claimers
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from alkstore.worker import dispatcher, in_flight
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight

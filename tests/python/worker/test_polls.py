@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.notifier import Notifier
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, is_waiting_for_jobs, running
 

@@ -22,7 +22,7 @@ from alkstore.engines.interface import Session
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
 from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
 from alkstore.worker.outcomes import Outcome

@@ -14,7 +14,7 @@ from alkstore import Worker
 from alkstore.calls.arguments import NOTICE_TENANT
 from alkstore.consume import claimers
 from alkstore.consume.claimers import Claimers
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from alkstore.worker.shares import divide
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running

@@ -16,12 +16,12 @@ from ...calls.arguments import (
 )
 from ...ops import bulk
 from ...ops.bulk import id_spool
-from ...ops.durations import duration
 from ...ops.formatting import json_line, printable
 from ...ops.job_batches import find_batch
 from ...ops.job_filter import CONDITIONS
 from ...ops.job_order import has_tenants
 from ...ops.timestamps import timestamp
+from ...runner.durations import duration
 from ...store import Store
 from ..arguments import (
     Subparsers,

@@ -10,8 +10,8 @@ from shutil import get_terminal_size
 from ...calls.arguments import may_have_tenants, sized_name, whole_seconds
 from ...errors import InvalidName, InvalidOption
 from ...ops import erasure
-from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, table
+from ...runner.durations import duration
 from ..arguments import (
     Subparsers,
     add_command,

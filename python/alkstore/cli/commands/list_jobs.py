@@ -13,7 +13,6 @@ from typing import TypeAlias
 
 from ...calls.arguments import split_tenant
 from ...ops.completed_jobs import find_completed
-from ...ops.durations import duration
 from ...ops.error_groups import find_groups
 from ...ops.formatting import (
     Column,
@@ -28,6 +27,7 @@ from ...ops.formatting import (
 from ...ops.job_filter import CONDITIONS
 from ...ops.job_search import find_jobs, find_pages
 from ...ops.views import Row, Views
+from ...runner.durations import duration
 from ..arguments import (
     Subparsers,
     add_command,

@@ -11,7 +11,7 @@ from ...errors import Unavailable
 from ...ops.cache import QueryCache
 from ...ops.connections import connect_views
 from ...ops.formatting import printable
-from ...ops.http import parse_address, serving
+from ...runner.http import parse_address, serving
 from ...stop import StopToken
 from ..arguments import Subparsers, add_command, add_url, resolve_target
 from ..errors import expected_errors, format_error

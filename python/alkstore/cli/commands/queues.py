@@ -11,10 +11,10 @@ from typing import Any
 from ...calls.arguments import NOTICE_TENANT, split_tenant, tenant_prefix, whole_seconds_or_none
 from ...job import Limit
 from ...ops import bulk
-from ...ops.durations import duration
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle
 from ...ops.job_order import has_tenants
 from ...ops.views import LIMIT_COLUMNS, Row, Views, base_queue, describe_limit
+from ...runner.durations import duration
 from ...store import Store
 from ..arguments import (
     Subparsers,

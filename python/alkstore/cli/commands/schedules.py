@@ -8,7 +8,6 @@ from datetime import UTC, datetime
 from functools import partial
 from itertools import groupby
 
-from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
     decode_escapes,
@@ -27,6 +26,7 @@ from ...ops.schedules import (
 )
 from ...ops.timestamps import timestamp
 from ...ops.views import Row
+from ...runner.durations import duration
 from ...runner.periodic import maintaining, run_scheduler
 from ...stop import StopToken
 from ..arguments import (

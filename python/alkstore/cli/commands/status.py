@@ -18,7 +18,6 @@ from textwrap import fill, indent, wrap
 from ...calls.arguments import sized_name
 from ...engines.inspection import install_command
 from ...errors import AlkstoreError, Busy, MissingObjects, Unavailable
-from ...ops.durations import duration
 from ...ops.formatting import (
     Column,
     format_iso,
@@ -31,6 +30,7 @@ from ...ops.formatting import (
     truncate_middle,
 )
 from ...ops.views import COUNTS, Row, Views, describe_limit
+from ...runner.durations import duration
 from ...target import is_postgres
 from ..arguments import (
     TENANT_HELP,

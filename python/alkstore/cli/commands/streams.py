@@ -7,7 +7,6 @@ import sys
 from collections.abc import Iterable, Iterator
 
 from ...calls.arguments import integer_or_none, stream_channel
-from ...engines.wakeup import Wakeup
 from ...errors import Busy, Unavailable
 from ...job import Event
 from ...ops import bulk
@@ -20,6 +19,7 @@ from ...ops.formatting import (
     relative_time,
 )
 from ...ops.views import Row
+from ...wakeup import Wakeup
 from ..arguments import (
     Subparsers,
     add_command,

@@ -10,10 +10,10 @@ from typing import Any
 
 from ...calls.arguments import RawJson, unix_seconds
 from ...calls.status import Status
-from ...ops.durations import duration
 from ...ops.formatting import decode_escapes, json_line, printable
 from ...ops.job_batches import BATCH_COUNTS
 from ...ops.views import Row, is_in_queue
+from ...runner.durations import duration
 from ...runner.waiting import wait
 from ...store import Store
 from ..arguments import (

@@ -17,7 +17,7 @@ from typing import IO
 
 from ...calls.arguments import may_have_tenants, seconds
 from ...job import JobHandle
-from ...ops.durations import duration
+from ...runner.durations import duration
 from ...runner.logs import FORMAT_WITHOUT_LEVEL, configure_logging
 from ...runner.termination import fork_if_process_1
 from ...stop import stop_on_signals

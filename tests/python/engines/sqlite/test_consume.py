@@ -24,7 +24,7 @@ from alkstore.engines.retries import LogThrottle
 from alkstore.engines.sqlite import notifier as _sqlite_notifier
 from alkstore.engines.sqlite.engine import SqliteSession
 from alkstore.engines.sqlite.notifier import SqliteNotifier
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.python.helpers.consumers import (
     Consumer,
     ConsumerSpy,

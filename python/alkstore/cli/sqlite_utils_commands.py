@@ -11,16 +11,16 @@ from typing import Any
 import click
 import sqlite_utils
 
-from .cli.payloads import enqueue_lines, read_payload
-from .engines.installers import SCHEMA_VERSION
-from .errors import AlkstoreError
-from .ops.connections import connect_views
-from .ops.durations import duration
-from .ops.job_filter import JobFilter
-from .ops.job_search import find_pages
-from .ops.timestamps import timestamp
-from .store import open as open_store
-from .store import run_installer
+from ..engines.installers import SCHEMA_VERSION
+from ..errors import AlkstoreError
+from ..ops.connections import connect_views
+from ..ops.job_filter import JobFilter
+from ..ops.job_search import find_pages
+from ..ops.timestamps import timestamp
+from ..runner.durations import duration
+from ..store import open as open_store
+from ..store import run_installer
+from .payloads import enqueue_lines, read_payload
 
 _PAGE_SIZE = 1000
 

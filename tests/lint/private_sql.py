@@ -1,0 +1,56 @@
+"""Checks that docs/development.md lists the private SQL objects that the Python package uses.
+
+Only names with their prefix are found: `alkstore._name` and `__alkstore_name`. The table has both
+as `_name`, and has `_name_*` if the code appends the rest of the name.
+"""
+
+from __future__ import annotations
+
+import ast
+import re
+from collections.abc import Iterator
+from pathlib import Path
+
+GUIDE = Path(__file__).resolve().parents[2] / "docs/development.md"
+HEADING = "## Private SQL that Python uses"
+
+# The guide describes these modules below the table, because they name almost every table.
+WHOLE_SCHEMA = {"ops/move.py", "django/management/commands/flush.py"}
+# Reserved names of queues, tenants and locks, which have the same prefix as SQLite's objects.
+NOT_OBJECTS = {"_notices", "_outbox_*", "_scheduler", "_shared_*", "_stream_*"}
+
+Use = tuple[str, str]  # a module's path and an object's name
+
+
+def check(package: Path, guide: str) -> Iterator[str]:
+    used, listed = set(_used(package)), set(_listed(guide))
+    for module, name in sorted(used - listed):
+        yield f"{module} uses the private SQL object {name}: use a public one, or list it"
+    for module, name in sorted(listed - used):
+        yield f"{module} does not use the private SQL object {name}: remove it from the list"
+
+
+def _used(package: Path) -> Iterator[Use]:
+    for file in package.rglob("*.py"):
+        module = file.relative_to(package).as_posix()
+        if module not in WHOLE_SCHEMA:
+            text = " ".join(_strings(file.read_text(encoding="utf-8")))
+            found = re.findall(r"(?:alkstore\.|__alkstore)(_[a-z]\w*)", text)
+            names = {f"{name}*" if name.endswith("_") else name for name in found}
+            yield from ((module, name) for name in names - NOT_OBJECTS)
+
+
+def _strings(source: str) -> Iterator[str]:
+    """Yield the string literals, except for docstrings."""
+    nodes = list(ast.walk(ast.parse(source)))
+    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
+    for node in nodes:
+        if isinstance(node, ast.Constant) and node not in docstrings:
+            yield str(node.value)
+
+
+def _listed(guide: str) -> Iterator[Use]:
+    section = guide.partition(HEADING)[2].partition("\n#")[0]
+    for names, modules in re.findall(r"^\|(.*?)\|(.*?)\|", section, re.MULTILINE):
+        for module in re.findall("`(.*?)`", modules):
+            yield from ((module, name) for name in re.findall("`(.*?)`", names))
