@@ -17,8 +17,8 @@ and its descendants when the parent gets SIGKILL.
 import sys
 
 if sys.platform == "win32":
-    from . import windows as system
+    from . import windows as _system
 else:
-    from . import unix as system
+    from . import unix as _system
 
-__all__ = ["system"]
+system = _system  # exports the name for mypy; `__all__` would make it public
