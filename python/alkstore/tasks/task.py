@@ -310,20 +310,20 @@ class Task(Producer, Generic[P, R, JobId]):
         return await store.queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 
     def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[int]:
-        """Add one job for each call, atomically. A batch cannot have a `unique_key`.
+        """Add one job for each call, atomically. A bulk enqueue cannot have a `unique_key`.
 
             welcome.enqueue_batch(welcome.prepare(user.id) for user in users)
 
         The options that a call was prepared with override those of this task. If any call has a
-        `tx`, the whole batch is enqueued in that transaction.
+        `tx`, all jobs are enqueued in that transaction.
 
         Returns:
             The job IDs, in the order of the calls. They ascend within each queue and tenant.
 
         Raises:
-            InvalidPayload: A call did not come from this task's `prepare()`, or the batch is too
-                large.
-            InvalidOption: An option from `Task.using()` is invalid, or the batch has different
+            InvalidPayload: A call did not come from this task's `prepare()`, or the calls are too
+                large in total.
+            InvalidOption: An option from `Task.using()` is invalid, or the calls have different
                 transactions.
         """
         task, payloads, tasks = self._batch(calls)
