@@ -14,10 +14,10 @@
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  brought text := '0.17.0';
+  new_version text := '0.17.0';
   version text;
   stranger regrole;
-  alone boolean := false;
+  has_lock boolean := false;
   give_up_at timestamptz := clock_timestamp() + interval '60 s';
   holder text;
   of_extension boolean;
@@ -145,12 +145,13 @@ BEGIN
             SELECT FROM pg_catalog.pg_namespace r WHERE r.nspname = n.nspname::text || '_front' AND r.nspowner = n.nspowner) AS is_router
         OFFSET 0) v
     ) f;
-    is_complete := string_to_array(version, '.')::int[] > string_to_array(brought, '.')::int[] OR version = brought AND missing IS NULL;
-    EXIT WHEN alone OR is_complete;
+    is_complete := string_to_array(version, '.')::int[] > string_to_array(new_version, '.')::int[]
+      OR version = new_version AND missing IS NULL;
+    EXIT WHEN has_lock OR is_complete;
     -- Only one installer runs at a time. Any role can take this lock, so the wait is limited, and the loop inspects the schema
     -- again each time in case another installer has finished the work.
-    alone := pg_try_advisory_xact_lock(7021796452613521);
-    CONTINUE WHEN alone;
+    has_lock := pg_try_advisory_xact_lock(7021796452613521);
+    CONTINUE WHEN has_lock;
     IF clock_timestamp() > give_up_at THEN
       SELECT format('process %s of %s', l.pid, a.usename) INTO holder
       FROM pg_catalog.pg_locks l JOIN pg_catalog.pg_stat_activity a ON a.pid = l.pid
@@ -181,34 +182,34 @@ BEGIN
   ELSIF is_complete THEN
     PERFORM set_config('alkstore.installed', 'true', true);
     RAISE NOTICE 'alkstore % is already installed%', version,
-      CASE WHEN version <> brought THEN format(' and was not downgraded to %s', brought) ELSE '' END;
+      CASE WHEN version <> new_version THEN format(' and was not downgraded to %s', new_version) ELSE '' END;
   ELSIF lost IS NOT NULL AND lower(coalesce(current_setting('alkstore.accept_data_loss', true), '')) NOT IN ('on', 'true') THEN
     RAISE EXCEPTION 'alkstore tables are missing from schema %: %. Their rows are lost unless you restore them from a backup', 'alkstore',
       (SELECT string_agg(format('%s (%s)', l ->> 0, l ->> 1), ', ') FROM json_array_elements(lost) l)
       USING ERRCODE = 'object_not_in_prerequisite_state',
             HINT = 'To continue with empty tables, run SET alkstore.accept_data_loss = on in this session and install again.';
-  ELSIF of_extension AND version = brought
+  ELSIF of_extension AND version = new_version
     AND EXISTS (SELECT FROM json_array_elements(missing) m WHERE m ->> 0 NOT IN ('index', 'trigger'))
   THEN
     -- What this installer created would not belong to the extension, and a dump could not be restored.
     RAISE EXCEPTION 'the extension alkstore in schema % lacks %', 'alkstore', listed
       USING ERRCODE = 'object_not_in_prerequisite_state',
             HINT = 'Dump the database and restore it into a new one, where CREATE EXTENSION creates all objects.';
-  ELSIF of_extension AND version <> brought AND current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN
+  ELSIF of_extension AND version <> new_version AND current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN
     RAISE EXCEPTION 'alkstore % in schema % is an extension', version, 'alkstore'
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'To upgrade it, run ALTER EXTENSION alkstore UPDATE.';
   ELSE
-    IF version = brought THEN
+    IF version = new_version THEN
       RAISE NOTICE 'repairing alkstore %, which is missing %', version, listed;
     ELSE
-      RAISE NOTICE 'upgrading alkstore from % to %', version, brought;
+      RAISE NOTICE 'upgrading alkstore from % to %', version, new_version;
     END IF;
     IF lost IS NOT NULL THEN
       RAISE WARNING 'these alkstore tables were missing and are recreated empty: %',
         (SELECT string_agg(l ->> 0, ', ') FROM json_array_elements(lost) l);
     END IF;
     PERFORM set_config('alkstore.lost', coalesce(lost::text, '[]'), true),
-      set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = brought AND strpos(listed, 'sequence ') > 0)::text, true);
+      set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = new_version AND strpos(listed, 'sequence ') > 0)::text, true);
     PERFORM set_config('alkstore.upgrade_from', string_to_array(version, '.')::text, true);
     -- Create new objects as the role that owns the existing ones.
     PERFORM set_config('role', r.rolname, true)
