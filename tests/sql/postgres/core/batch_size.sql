@@ -10,7 +10,7 @@ SELECT alkstore.enqueue_batch('q', '[1, 2, 3, 4, 5]', expires_s => 1, dead_lette
 SELECT pg_temp.advance(2);
 SELECT is(
   pg_temp.answers('alkstore.sweep_expired(''q'', n => %s)', '2', '2', '2', '2') || pg_temp.lines('SELECT dead FROM alkstore.queue_stats'),
-  '{"(2,0)","(2,0)","(1,0)","(0,0)",5}', '[batch-size] a sweep buries at most n jobs');
+  '{"(2,0)","(2,0)","(1,0)","(0,0)",5}', '[batch-size] a sweep dead-letters at most n jobs');
 SELECT alkstore.enqueue_batch('q', '[6, 7, 8]', expires_s => 1);
 SELECT pg_temp.advance(6);
 SELECT is(
@@ -21,7 +21,8 @@ SELECT pg_temp.fresh();
 SELECT alkstore.outbox_enqueue('o', n, expires_s => 1) FROM generate_series(1, 3) n;
 SELECT pg_temp.advance(2);
 SELECT is(
-  pg_temp.answers('alkstore.outbox_sweep_expired(''o'', %s)', '2', '2'), '{"(2,0)","(1,0)"}', '[batch-size] so does the sweep of an outbox');
+  pg_temp.answers('alkstore.outbox_sweep_expired(''o'', %s)', '2', '2'), '{"(2,0)","(1,0)"}',
+  '[batch-size] an outbox sweep is also limited to n messages');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.publish_batch('s', '[1, 2, 3, 4, 5]');
@@ -39,7 +40,7 @@ FROM (VALUES ('a', '@every 2s'), ('b', '@every 3s'), ('c', '@every 5s'), ('d', '
 SELECT pg_temp.advance(6);
 SELECT is(
   pg_temp.answers('string_agg(name, '''') FROM alkstore.fire_schedules(n => %s)', '4', '1', '1', '1'),
-  '{aaabb,c,d,NULL}', '[batch-size] a firing stops after the schedule that brings it to n boundaries');
+  '{aaabb,c,d,NULL}', '[batch-size] fire_schedules stops after the schedule with which it reaches n runs');
 
 SELECT is(
   pg_temp.answers('alkstore.%s',
@@ -52,7 +53,7 @@ ALTER TABLE alkstore._job ADD CHECK (queue <> 'bad');
 SELECT pg_temp.advance(1);
 SELECT is(
   pg_temp.lines('SELECT name FROM alkstore.fire_schedules(n => 1)'), '{good}',
-  '[batch-size] PostgreSQL: a failing schedule does not use up the batch');
+  '[batch-size] PostgreSQL: a failing schedule does not use up n');
 
 -- The timeout is set inside the statement, where it no longer cancels anything, once half of it has passed.
 SELECT pg_temp.fresh();

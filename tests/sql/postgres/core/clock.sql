@@ -7,9 +7,9 @@ SELECT plan(7);
 SELECT clock_timestamp() AS before \gset
 SELECT ok(
   alkstore._now() BETWEEN date_trunc('second', :'before'::timestamptz) AND clock_timestamp(),
-  '[clock] the clock tells the time of day');
+  '[clock] the clock returns the current time');
 SELECT is(date_part('microseconds', alkstore._now())::bigint % 1000000, 0::bigint,
-  '[clock] the clock tells whole seconds');
+  '[clock] the clock returns whole seconds');
 
 -- One statement, which lasts until the next second has begun.
 CREATE FUNCTION pg_temp.second_later() RETURNS timestamptz
@@ -21,7 +21,7 @@ BEGIN
   END LOOP;
   RETURN alkstore._now();
 END $$;
-SELECT ok(pg_temp.second_later() > statement_timestamp(), '[clock] late in a long statement it tells the time of the call');
+SELECT ok(pg_temp.second_later() > statement_timestamp(), '[clock] the clock advances during a long statement');
 
 \ir ../clock.sql
 
@@ -34,14 +34,14 @@ SELECT alkstore.heartbeat('q', 1, 1, 50);
 SELECT is(
   pg_temp.lines('SELECT created_at, run_at, expires_at, claimed_at, claim_expires_at FROM alkstore.jobs'),
   ARRAY['1000000000|1000000000|1000005000|1000000010|1000000070'],
-  '[clock] the instants of a live job come from the one clock');
+  '[clock] the timestamps of a live job come from the clock that tests can replace');
 
 SELECT pg_temp.advance(10);
 SELECT alkstore.fail('q', 1, 1);
 SELECT is(
   pg_temp.lines('SELECT created_at, run_at, expires_at, claimed_at, claim_expires_at, died_at FROM alkstore.jobs'),
   ARRAY['1000000000|1000000000|1000005000|1000000010|1000000070|1000000030'],
-  '[clock] the instants of a dead job come from the one clock');
+  '[clock] the timestamps of a dead job come from the clock that tests can replace');
 
 SELECT is(
   ARRAY(
@@ -57,7 +57,7 @@ SELECT is(
     WHERE o.name NOT IN ('_now', '_doctor_others', 'fire_schedules')
       AND o.source ~* '(?<!_)now\(|(clock|statement|transaction)_timestamp|current_(date|time)|localtime|timeofday|''now'''),
   '{}'::name[],
-  '[clock] nothing else reads the time');
+  '[clock] only the clock and the doctor read the system time');
 
 -- A clock that counts its readers, and moves while a call runs.
 SET LOCAL test.reads = 0;

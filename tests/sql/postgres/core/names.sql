@@ -25,7 +25,7 @@ SELECT is(
     '', NULL, repeat('x', 256), repeat('é', 128), 'x', repeat('é', 127) || 'x', '__alkstore_w'),
   ARRAY['AK001 invalid_name: worker_id', 'AK001 invalid_name: worker_id', 'AK001 invalid_name: worker_id',
     'AK001 invalid_name: worker_id', 'x', repeat('é', 127) || 'x', '__alkstore_w'],
-  '[name] a worker''s name has 1 to 255 bytes, and may start with anything');
+  '[name] a worker''s name has 1 to 255 bytes, and may have the reserved prefix');
 
 -- Queues that a careless comparison, quoting or cut would mix up.
 CREATE TEMPORARY TABLE names AS
@@ -68,7 +68,7 @@ SELECT is(
     SELECT g.last_error, count(*) FROM alkstore.jobs j, alkstore.get_job(j.queue, j.job_id) g GROUP BY g.last_error ORDER BY 1$$),
   ARRAY['32', '32', 'true', 'true', '32', 'true', '64', '64', 'true', 'true', '32', '32', 'true', '32', '32', '32', '32',
     'e|32', 'failed|32'],
-  '[name] every call takes any name');
+  '[name] every call accepts names with special characters');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -76,7 +76,7 @@ SELECT is(
     $$enqueue('__alkstore_x', '1')$$, $$enqueue_batch('__alkstore_x', '[1]')$$, $$claim('__alkstore_x', 'w')$$,
     $$cancel('__alkstore_x', 1)$$, $$sweep_expired('__alkstore_x')$$, $$enqueue('__alkstore_', '1')$$),
   array_fill('AK001 invalid_name: queue'::text, ARRAY[6]),
-  '[name] queues of the reserved prefix are refused by the calls of users');
+  '[name] calls that require a user queue reject the reserved prefix');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', to_json(a)) FROM unnest('{ack,ack_batch,retry,release,fail,heartbeat}'::text[]) a;
@@ -87,7 +87,7 @@ SELECT is(
     $$ack('__alkstore_x', 1, 1)$$, $$ack_batch('__alkstore_x', '{2}', '{1}')$$, $$retry('__alkstore_x', 3, 1, 'e')$$,
     $$release('__alkstore_x', 4, 1)$$, $$fail('__alkstore_x', 5, 1)$$, $$heartbeat('__alkstore_x', 6, 1)$$),
   ARRAY['true', '1', 'true', 'true', 'true', 'true'],
-  '[name] the calls on a claim take a reserved queue');
+  '[name] calls on a claimed job accept a reserved queue name');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -95,7 +95,7 @@ SELECT is(
     $$get_job('', 1)$$, $$get_job(NULL, 1)$$, $$get_job('__alkstore_x', 1)$$, $$get_job(repeat('x', 256), 1)$$,
     $$next_due('')$$, $$next_due(NULL)$$, $$next_due('__alkstore_x')$$, $$next_due(repeat('x', 256))$$),
   array_fill(NULL::text, ARRAY[8]),
-  '[name] reads never refuse');
+  '[name] reads do not reject invalid queue names');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -105,7 +105,7 @@ SELECT is(
     unnest(ARRAY['', repeat('x', 256), NULL]) name,
     unnest(pg_temp.answers('alkstore.' || call, name)) answer),
   array_fill('AK001 invalid_name: queue'::text, ARRAY[30]),
-  '[name] every other call refuses a queue that cannot exist');
+  '[name] calls that write reject an empty, overlong or NULL queue name');
 
 -- In each queue: job 1 live, job 2 dead; then every call with the other queue's name.
 SELECT pg_temp.fresh();
@@ -126,7 +126,7 @@ SELECT alkstore.enqueue('q', '1'), alkstore.enqueue('r', '2'), alkstore.enqueue(
 SELECT is(
   pg_temp.lines($$SELECT queue, payload FROM alkstore.claim('r', 'w', 9)$$),
   ARRAY['r|2'],
-  '[scope] a claim hands out its own queue''s jobs only');
+  '[scope] a claim returns its own queue''s jobs only');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1), alkstore.enqueue('r', '2', max_attempts => 1);
@@ -136,7 +136,7 @@ SELECT is(
   pg_temp.lines($$SELECT count(*) FROM alkstore.claim('r', 'w')$$)
   || pg_temp.lines('SELECT queue, state FROM alkstore.jobs ORDER BY queue'),
   ARRAY['0', 'q|processing', 'r|dead'],
-  '[scope] a claim buries its own queue''s jobs only');
+  '[scope] a claim dead-letters its own queue''s jobs only');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 1), alkstore.enqueue('r', '2', expires_s => 1);
@@ -148,7 +148,7 @@ SELECT is(
   pg_temp.lines($$SELECT expired, pruned FROM alkstore.sweep_expired('r')$$)
   || pg_temp.lines('SELECT queue, job_id, state FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['1|1', 'q|1|processing', 'r|2|dead', 'q|3|dead'],
-  '[scope] a sweep takes its own queue''s jobs only');
+  '[scope] a sweep affects only the jobs of its own queue');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'), alkstore.enqueue('q', '2'), alkstore.enqueue('q', '3');
@@ -156,7 +156,7 @@ SELECT count(*) FROM alkstore.claim('q', 'w', 2);
 SELECT alkstore.ack('q', 1, 1), alkstore.fail('q', 2, 1), alkstore.cancel('q', 3);
 SELECT is(
   alkstore.enqueue('q', '4'), 4::bigint,
-  '[scope] an id is never used again');
+  '[scope] an ID is never used again');
 
 SELECT pg_temp.fresh();
 SELECT setval(pg_get_serial_sequence('alkstore._job', 'id'), 3000000000);
@@ -172,7 +172,7 @@ SELECT is(
     '3000000001', '3000000002', '3000000003', '3000000004', '3000000005', '3000000006', '3000000007',
     'true|true|true|true|true|true|2',
     '3000000002|pending', '3000000003|pending', '3000000004|dead', '3000000004|failed'],
-  '[scope] every call takes ids past 2^31');
+  '[scope] every call accepts job IDs above 2^31');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -18,13 +18,13 @@ SELECT is(
     $$enqueue('q', pg_temp.sized(67108864))$$)
     || pg_temp.lines('SELECT octet_length(payload::text) FROM alkstore.jobs'),
   array_fill('AK002 invalid_payload: the'::text, ARRAY[4]) || '{false,67108864}',
-  '[payload-limit] a payload of 64 MiB is accepted, and one byte more is refused');
+  '[payload-limit] a payload of 64 MiB is accepted, and one byte more is rejected');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('count(*) FROM alkstore.enqueue_batch(''q'', %s)',
     $$format('[1, [%s]]', pg_temp.sized(67108863))$$, $$format('[[%s], [%1$s]]', pg_temp.sized(34000000))$$),
-  '{"AK002 invalid_payload: the",2}', '[payload-limit] in a batch the limit applies to each payload, not to their sum');
+  '{"AK002 invalid_payload: the",2}', '[payload-limit] in a bulk enqueue, the limit applies to each payload, not to their sum');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -46,7 +46,8 @@ SELECT is(
 
 SELECT throws_ok(
   $$ SELECT alkstore.enqueue('q', repeat('[', 1000000) || repeat(']', 1000000)) $$,
-  'AK002', 'invalid_payload: the payload is nested too deeply', '[payload] a payload that is nested too deeply is refused as such');
+  'AK002', 'invalid_payload: the payload is nested too deeply',
+  '[payload] the error for a payload that is nested too deeply names that cause');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -39,7 +39,7 @@ AS $$
   WHERE p.pronamespace = 'alkstore'::regnamespace AND has_function_privilege(calls.role, p.oid, 'EXECUTE')
 $$;
 
-SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] after the installation nobody but the owner has any right');
+SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] after installation, only the owner has privileges');
 
 -- First, since later grants make new versions of the functions, which the profiler would take for others.
 SELECT throws_ok(
@@ -70,10 +70,10 @@ SELECT is(
   pg_temp.calls('scheduler'),
   '{_now,extend_calendar,fire_schedules,lead_schedules,pause_schedule,payload_limit,resign_schedules,resume_schedule,schedule,
     set_schedule,trigger_run,trigger_schedule,unschedule,version}',
-  '[privileges] a scheduler can schedule, fire, trigger, lead and resign, and nothing else; the clock is for the views');
+  '[privileges] a scheduler can call only the schedule and leader functions, and the helpers that it needs');
 SELECT is(
   pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_summarize_durations,_task_name,get_batch,get_child_results,get_history,get_job,get_status,version}',
-  '[viewer] a viewer can look up a job and the version, and nothing else; what is private is for the views');
+  '[viewer] a viewer can call only the lookup functions, and the private functions that the views use');
 SELECT is(
   pg_temp.calls('operator'),
   ARRAY(
@@ -82,7 +82,7 @@ SELECT is(
     UNION SELECT unnest('{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,reschedule,set_history,set_dead_notice,
       set_shared_limit,erase_tenant,purge_history,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
     ORDER BY 1),
-  '[privileges] an operator can do all of that, cancel, revive, discard, pause, resume, set limits and unsubscribe');
+  '[privileges] an operator has the calls of the other roles, and can cancel, revive, discard, pause, resume, set limits and unsubscribe');
 SELECT is(
   ARRAY(
     SELECT p.proname::text FROM pg_proc p
@@ -90,7 +90,7 @@ SELECT is(
       AND NOT p.proname::text = ANY (pg_temp.calls('operator'))
     ORDER BY 1),
   '{grant_application,grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
-  '[privileges] only granting and revoking is left to the owner');
+  '[privileges] only the grant and revoke functions are reserved for the owner');
 
 SELECT is(
   ARRAY(SELECT r FROM pg_temp.rights() r WHERE r NOT LIKE '% EXECUTE function %'),
@@ -106,7 +106,7 @@ SELECT is(
     UNION ALL
     SELECT r || ' USAGE schema alkstore' FROM unnest('{operator,producer,scheduler,viewer,worker}'::text[]) r
     ORDER BY 1),
-  '[privileges] beside calls there is the use of the schema, and all views for viewer and operator, five for scheduler and worker, and one for producer');
+  '[privileges] grants include schema usage, and all views for viewer and operator, five for scheduler and worker, and one for producer');
 SELECT is(ARRAY(SELECT pg_temp.rights(0)), '{}', '[privileges] no grant gives PUBLIC anything');
 
 -- The same, tried.
@@ -141,7 +141,7 @@ SELECT is(
         'CREATE TABLE alkstore.t (a int)', 'CREATE FUNCTION alkstore.f() RETURNS int LANGUAGE sql AS ''SELECT 1''',
         'CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql AS ''SELECT NULL::timestamptz''',
         'CREATE VIEW alkstore.v AS SELECT 1', 'CREATE TYPE alkstore.t AS (a int)', 'DROP SCHEMA alkstore CASCADE']) s),
-  '{42501}', '[privileges] no role makes or replaces anything in the schema');
+  '{42501}', '[privileges] no role can create or replace an object in the schema');
 SELECT is(
   ARRAY(
     SELECT DISTINCT pg_temp.tried(r, s) FROM
@@ -149,7 +149,7 @@ SELECT is(
       unnest(ARRAY[
         'SELECT alkstore.grant_operator(current_user)', 'SELECT alkstore.grant_producer(''worker'')', 'SELECT alkstore.revoke_all(''worker'')',
         'SELECT alkstore._grant(current_user, ''operator'')']) s),
-  '{42501}', '[privileges] no role gives or takes rights');
+  '{42501}', '[privileges] no role can grant or revoke privileges');
 SELECT is(
   ARRAY(
     SELECT concat_ws(' ', r, c.relname, tried.answer) FROM
@@ -159,13 +159,13 @@ SELECT is(
       WHEN r IN ('viewer', 'operator') OR r = 'scheduler' AND c.relname IN ('locks', 'planned_runs', 'schedule_details', 'schedule_status', 'schedules')
         OR r = 'worker' AND c.relname IN ('limits', 'limit_usage', 'queue_settings', 'shared_limits')
         OR r IN ('producer', 'worker') AND c.relname = 'child_jobs' THEN 'done' ELSE '42501' END),
-  '{}', '[viewer] the views answer viewer and operator, five the scheduler, five the worker, one the producer, and nobody else');
+  '{}', '[viewer] viewer and operator can read all views, scheduler and worker five, producer one, and other roles none');
 SELECT is(
   ARRAY(SELECT pg_temp.tried(r, 'UPDATE alkstore.limits SET concurrency = 9') FROM unnest('{worker,viewer,operator}'::text[]) r),
   '{42501,42501,42501}', '[privileges] a limit cannot be changed through its view');
 SELECT is(
   pg_temp.tried('operator', 'INSERT INTO alkstore.locks VALUES (''l'', ''o'', now(), now())'), '42501',
-  '[privileges] the views take no writes');
+  '[privileges] the views are read-only');
 
 -- Definer and invoker.
 SELECT is(
@@ -174,14 +174,14 @@ SELECT is(
     WHERE p.pronamespace = 'alkstore'::regnamespace AND left(p.proname, 1) <> '_' AND NOT p.prosecdef
     ORDER BY 1),
   '{grant_application,grant_operator,grant_producer,grant_scheduler,grant_viewer,grant_worker,revoke_all}',
-  '[privileges] what users call runs with the rights of the owner, granting with those of the caller');
+  '[privileges] public functions run with the owner''s privileges, but grant functions with the caller''s');
 SELECT is(
   ARRAY(
     SELECT p.proname::text FROM pg_proc p
     WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.prosrc ~* '\mexecute\M' OR p.prosrc ~* '\m(dblink|query_to_xml|xpath_table)')
     ORDER BY 1),
   '{_grant,_grant_tables,_revoke_defaults,revoke_all}',
-  '[privileges] only granting and revoking makes SQL at run time');
+  '[privileges] only the grant and revoke functions use dynamic SQL');
 
 -- Twice, and back.
 CREATE TEMPORARY TABLE before AS SELECT r COLLATE "C" AS r FROM pg_temp.rights() r;
@@ -195,10 +195,10 @@ SELECT is(
   ARRAY(
     SELECT DISTINCT substring(r FROM '^(?:producer|worker) EXECUTE function (.*)') AS call FROM before
     WHERE r ~ '^(producer|worker) EXECUTE' ORDER BY 1),
-  '[privileges] one role can be several things');
+  '[privileges] one role can hold several kinds of grant');
 
 SELECT alkstore.revoke_all('worker');
-SELECT is(ARRAY(SELECT pg_temp.rights('worker'::regrole)), '{}', '[privileges] revoke_all takes back all that was granted');
+SELECT is(ARRAY(SELECT pg_temp.rights('worker'::regrole)), '{}', '[privileges] revoke_all revokes every granted privilege');
 SELECT is(
   ARRAY(SELECT pg_temp.rights()), ARRAY(SELECT r FROM before WHERE r NOT LIKE 'worker %' ORDER BY r),
   '[privileges] revoke_all leaves other roles alone');
@@ -223,11 +223,11 @@ END $$;
 SELECT alkstore.grant_producer(name) FROM names;
 SELECT is(
   ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
-  ARRAY(SELECT name FROM names), '[privileges] a role''s name may need quotes');
+  ARRAY(SELECT name FROM names), '[privileges] a grant accepts a role name that needs quoting');
 SELECT alkstore.grant_operator(name) FROM names;
 SELECT alkstore.revoke_all(name) FROM names;
 SELECT is(
-  ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] what was granted to a name with quotes is taken back by it');
+  ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] revoke_all accepts a role name that needs quoting');
 
 SELECT is(
   ARRAY(
@@ -239,17 +239,17 @@ SELECT is(
     SELECT concat_ws(' ', name, '42704') COLLATE "C" FROM
       unnest('{nobody here,worker2,public,PUBLIC,current_user,"\"worker\"",worker;DROP ROLE worker}'::text[]) name
     ORDER BY 1),
-  '[privileges] a role that does not exist is PostgreSQL''s own error, and so is PUBLIC');
+  '[privileges] an unknown role or PUBLIC raises PostgreSQL''s own error');
 SELECT throws_ok(
   $$SELECT alkstore.grant_worker('nobody here')$$, '42704', 'role "nobody here" does not exist',
-  '[privileges] the error names the role');
+  '[privileges] the error for an unknown role names the role');
 SELECT is(
   ARRAY(
     SELECT DISTINCT pg_temp.tried(current_user, format('SELECT alkstore.%s(%L)', f, name)) FROM
       unnest(ARRAY['', NULL]) name, unnest('{grant_application,grant_producer,grant_worker,grant_scheduler,grant_viewer,grant_operator,revoke_all}'::text[]) f
     ORDER BY 1),
-  '{22004,42704}', '[privileges] a name is needed');
-SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] a refused grant grants nothing');
+  '{22004,42704}', '[privileges] an empty or NULL role name is rejected');
+SELECT is(ARRAY(SELECT pg_temp.rights()), '{}', '[privileges] a rejected grant grants nothing');
 
 -- The functions add nothing to what their caller may do.
 CREATE ROLE stranger;

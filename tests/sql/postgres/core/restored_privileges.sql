@@ -33,12 +33,13 @@ SELECT is(pg_temp.can_cancel(), '{legacy}', '[privileges] a grant revokes from P
 SELECT ok(NOT has_table_privilege('viewer', 'alkstore._job', 'DELETE'), '[privileges] a grant revokes what default privileges gave');
 SELECT is(
   ARRAY(SELECT subject FROM alkstore.doctor WHERE finding = 'missing grants'), '{legacy}',
-  '[privileges] doctor reports the role that kept its calls');
+  '[privileges] doctor reports a role that kept the privileges it had through PUBLIC');
 
 SELECT alkstore.grant_worker('legacy');
-SELECT is(pg_temp.can_cancel(), '{}', '[privileges] the first grant to that role replaces what it kept');
+SELECT is(pg_temp.can_cancel(), '{}', '[privileges] the first grant to a role replaces the privileges that it kept from PUBLIC');
 SELECT alkstore.grant_producer('legacy');
-SELECT ok(has_function_privilege('legacy', 'alkstore.claim'::regproc, 'EXECUTE'), '[privileges] later grants to that role add up');
+SELECT ok(has_function_privilege('legacy', 'alkstore.claim'::regproc, 'EXECUTE'),
+  '[privileges] later grants to a role that depended on PUBLIC are cumulative');
 SELECT is_empty(
   $$SELECT FROM alkstore.doctor WHERE finding IN ('missing grants', 'open to everybody')$$,
   '[privileges] doctor is quiet once every role has its own grants');

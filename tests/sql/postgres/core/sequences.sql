@@ -29,7 +29,7 @@ SELECT alkstore.publish('s', '1'), alkstore.publish('t', '2'), alkstore.publish(
 SELECT pg_temp.move();
 SELECT is(
   pg_temp.lines($$SELECT payload::text FROM alkstore.read_stream('s', after => 0)$$) || alkstore.last_offset('s')::text,
-  '{1,3,5}', '[sequences] stored events can be read');
+  '{1,3,5}', '[sequences] stored events can be read while the sequence is behind');
 SELECT alkstore.publish('t', '4');
 SELECT is(
   pg_temp.lines($$SELECT payload::text, event_offset > 5 FROM alkstore.read_stream('t', after => 0)$$),
@@ -45,11 +45,12 @@ SELECT is(
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 'a'), alkstore.enqueue('q', '2', serial_key => 'a');
 SELECT pg_temp.move();
-SELECT is(alkstore.enqueue('q', '3', serial_key => 'a'), 1000003::bigint, '[sequences] a job with a key gets an id after all others');
+SELECT is(alkstore.enqueue('q', '3', serial_key => 'a'), 1000003::bigint, '[sequences] a job with a key gets an ID after all others');
 
 -- The sequence goes back, but not below where this session has checked it.
 SELECT setval('alkstore._job_id_seq', 1000002);
-SELECT is(alkstore.enqueue('q', '4', unique_key => 'b'), 1000004::bigint, '[sequences] an enqueue whose id is taken draws another');
+SELECT is(alkstore.enqueue('q', '4', unique_key => 'b'), 1000004::bigint,
+  '[sequences] an enqueue whose ID is already in use gets another ID');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '"old"');
@@ -63,7 +64,7 @@ SELECT pg_temp.advance(301);
 SELECT is(
   pg_temp.lines($$SELECT payload #>> '{}' FROM alkstore.claim('q', 'w')$$)
     || pg_temp.lines($$SELECT job_id, payload #>> '{}' FROM alkstore.dead_jobs ORDER BY 1$$),
-  '{next,1|old,3|new}', '[sequences] a job with the id of a dead one is buried under a new id, and claims go on');
+  '{next,1|old,3|new}', '[sequences] a job with the ID of a dead job is dead-lettered under a new ID, and claims still work');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'), alkstore.publish('s', '1');
@@ -76,7 +77,8 @@ SELECT is(
   '[sequences] doctor reports each sequence that is behind');
 SELECT remedy FROM behind \gexec
 SELECT is(
-  pg_temp.lines('TABLE behind') || alkstore.enqueue('q', '2')::text, '{1000002}', '[sequences] the remedies advance them');
+  pg_temp.lines('TABLE behind') || alkstore.enqueue('q', '2')::text, '{1000002}',
+  '[sequences] the doctor''s remedies advance the sequences that are behind');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -3,41 +3,41 @@ BEGIN;
 SELECT plan(13);
 
 SELECT is(alkstore.wake_channel(queue => 'emails'), 'emails', '[wake] the channel is the name of the queue');
-SELECT is(alkstore.wake_channel('A/b "c"; --%'), 'A/b "c"; --%', '[wake] whatever characters the name has');
+SELECT is(alkstore.wake_channel('A/b "c"; --%'), 'A/b "c"; --%', '[wake] the channel keeps the special characters of the queue name');
 SELECT is(
   ARRAY[alkstore.wake_channel(repeat('x', 63)), alkstore.wake_channel(repeat('é', 31) || 'e')],
-  ARRAY[repeat('x', 63), repeat('é', 31) || 'e'], '[wake] up to 63 bytes');
+  ARRAY[repeat('x', 63), repeat('é', 31) || 'e'], '[wake] a queue name of up to 63 bytes is used as the channel unchanged');
 SELECT is(
   ARRAY[alkstore.wake_channel(repeat('x', 64)), alkstore.wake_channel(repeat('é', 32))],
   -- The first 48 digits of their SHA-256.
   ARRAY['alkstore_7ce100971f64e7001e8fe5a51973ecdfe1ced42befe7ee8d', 'alkstore_2e5152e606afb24d5817608407516dfec44866c8ed63edbb'],
-  '[wake] a longer name has a prefix and a hash');
+  '[wake] the channel of a queue name over 63 bytes is a prefix and a hash');
 SELECT is(
   (SELECT count(DISTINCT alkstore.wake_channel(repeat('x', 63) || i)) FROM generate_series(1, 100) i), 100::bigint,
   '[wake] names that share their first 63 bytes have channels of their own');
 SELECT is(
   (SELECT max(octet_length(alkstore.wake_channel(repeat('ü', n)))) FROM generate_series(1, 127) n), 62,
-  '[wake] no channel is longer than LISTEN and NOTIFY take');
+  '[wake] no channel exceeds the length limit of LISTEN and NOTIFY');
 SELECT is(
   ARRAY[alkstore.wake_channel(NULL), alkstore.wake_channel(''), alkstore.wake_channel('__alkstore_q'),
     left(alkstore.wake_channel(repeat('x', 256)), 9)],
-  ARRAY[NULL, '', '__alkstore_q', 'alkstore_'], '[wake] any name is taken, also one that cannot exist');
+  ARRAY[NULL, '', '__alkstore_q', 'alkstore_'], '[wake] wake_channel accepts invalid queue names');
 
 SELECT alkstore.wake_channel('q'), alkstore.wake_channel('q');
 SELECT is(
   (SELECT payload::text FROM alkstore.get_job('q', alkstore.enqueue('q', '7'))), '7',
-  '[wake] who has asked can enqueue as well');
-SELECT is(ARRAY[alkstore.mute('q'), alkstore.mute('q')], '{t,t}', '[wake] each call is one request, to be taken back');
+  '[wake] a session that has called wake_channel can also enqueue');
+SELECT is(ARRAY[alkstore.mute('q'), alkstore.mute('q')], '{t,t}', '[wake] each mute undoes one call of wake_channel');
 
 SELECT set_config('alkstore._listens', '', true);  -- as in a session that never called wake_channel
 SELECT is(alkstore.notify_default(), 'on', '[wake] a new installation notifies on request');
 SELECT alkstore.set_notify_default('always'), alkstore.set_notify_default('always'), alkstore.enqueue('q', '8');
-SELECT is(alkstore.notify_default(), 'always', '[wake] the default can be always');
-SELECT throws_ok($$SELECT alkstore.set_notify_default('off')$$, 'AK003', NULL, '[wake] the default is on or always');
+SELECT is(alkstore.notify_default(), 'always', '[wake] set_notify_default accepts "always"');
+SELECT throws_ok($$SELECT alkstore.set_notify_default('off')$$, 'AK003', NULL, '[wake] set_notify_default rejects "off"');
 SELECT alkstore.set_notify_default(NULL), alkstore.enqueue('q', '9');
 SET LOCAL alkstore.notify = always;
 SELECT alkstore.enqueue('q', '10');
-SELECT is(alkstore.notify_default(), 'on', '[wake] NULL restores the default');
+SELECT is(alkstore.notify_default(), 'on', '[wake] set_notify_default with NULL restores "on"');
 
 SELECT * FROM finish();
 ROLLBACK;

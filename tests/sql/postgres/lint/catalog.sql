@@ -12,21 +12,21 @@ SELECT is(
   ARRAY(
     SELECT name FROM functions
     WHERE (trigger OR NOT private) AND 'search_path=pg_catalog, pg_temp' <> ALL (coalesce(settings, '{}')) ORDER BY 1),
-  '{}', '[lint] every public function pins its search_path, and every trigger''s');
+  '{}', '[lint] every public function and trigger function sets its search_path');
 SELECT is(
   ARRAY(
     SELECT name FROM functions
     WHERE source ~* '\mexecute\M' AND (definer OR 'search_path=pg_catalog, pg_temp' <> ALL (coalesce(settings, '{}'))) ORDER BY 1),
-  '{}', '[lint] what makes SQL at run time pins its search_path and is no definer');
+  '{}', '[lint] a function that uses dynamic SQL sets its search_path and is not SECURITY DEFINER');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE private AND definer <> trigger ORDER BY 1),
-  '{_doctor_jobs}', '[lint] the only private definers are the one that doctor calls and the trigger functions');
+  '{_doctor_jobs}', '[lint] the only private SECURITY DEFINER functions are the one that doctor calls and the trigger functions');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE language NOT IN ('sql', 'plpgsql') ORDER BY 1),
-  '{}', '[lint] SQL and PL/pgSQL only');
+  '{}', '[lint] every function is written in SQL or PL/pgSQL');
 SELECT is(
   ARRAY(SELECT name FROM functions WHERE strpos(source, '\') > 0 ORDER BY 1),
-  '{}', '[lint] no body reads otherwise with standard_conforming_strings off');
+  '{}', '[lint] no function body depends on standard_conforming_strings');
 
 SELECT is(
   ARRAY(
@@ -56,14 +56,14 @@ SELECT is(
     CROSS JOIN LATERAL regexp_matches(f.source, '((?:alkstore\.)?\w+)\s*\(', 'g') m
     JOIN callable c ON c.name = m[1] AND c.volatility > f.volatility
     ORDER BY 1),
-  '{}', '[lint] no function is marked as steadier than what it calls');
+  '{}', '[lint] no function is declared less volatile than a function that it calls');
 SELECT is(
   ARRAY(
     SELECT name FROM functions
     WHERE (volatility <> 'v' AND source ~* '\m(insert|update|delete|for (update|share|key share)|notify \w+|setval|nextval)\M')
       OR (volatility = 'i' AND source ~* '\m(from|join)\s+alkstore\.')
     ORDER BY 1),
-  '{}', '[lint] what writes is volatile, what reads tables is not immutable');
+  '{}', '[lint] functions that write are VOLATILE, and functions that read tables are not IMMUTABLE');
 
 SELECT is(
   ARRAY(
@@ -105,7 +105,7 @@ SELECT is(
     'r _event', 'r _job', 'r _keyed_job', 'r _lock', 'r _paused_queue', 'r _place', 'r _planned_run', 'r _queue_limit',
     'r _queue_setting', 'r _receipt', 'r _schedule', 'r _schedule_detail', 'r _schedule_state', 'r _setting', 'r _status',
     'r _task_activity'],
-  '[lint] tables and sequences: what a dump has to keep');
+  '[lint] the schema has exactly the tables and sequences that a dump must include');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -22,7 +22,7 @@ LEFT JOIN LATERAL tap.plpgsql_check_function(
   p.oid, coalesce(t.tgrelid, 0), fatal_errors => false, all_warnings => true, anycompatibletype => 'text') complaint ON true
 WHERE p.pronamespace = 'alkstore'::regnamespace;
 
-SELECT cmp_ok(count(DISTINCT name), '>', 40::bigint, '[lint] plpgsql_check: it sees the functions') FROM checked;
+SELECT cmp_ok(count(DISTINCT name), '>', 40::bigint, '[lint] plpgsql_check finds the functions to check') FROM checked;
 SELECT is(
   ARRAY(
     SELECT concat_ws(': ', c.name, c.complaint) FROM checked c
@@ -30,7 +30,7 @@ SELECT is(
       -- It does not see FOR UPDATE in a subquery, which PostgreSQL refuses in a STABLE function.
       AND NOT (c.name IN ('_pick_merged', '_lock_to_end', '_lock_tracked', '_lock_keyed') AND c.complaint ~ 'should be STABLE')
     ORDER BY 1),
-  '{}', '[lint] plpgsql_check: no complaint about any function');
+  '{}', '[lint] plpgsql_check reports no problem in any function');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -9,7 +9,7 @@ SELECT pg_temp.fresh();
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.acquire_lock('l', 'a', 60)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"true, changed",l|a|1000000000|1000000060}',
-  '[lock] acquire: a free lock is taken');
+  '[lock] acquire: a free lock can be acquired');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -17,7 +17,7 @@ SELECT pg_temp.advance(60);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.acquire_lock('l', 'b', 60)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"false, untouched",l|a|1000000000|1000000060}',
-  '[lock] acquire: a held lock is refused up to the very second of its deadline');
+  '[lock] acquire: another owner cannot acquire a lock until after its deadline');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -25,7 +25,7 @@ SELECT pg_temp.advance(61);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.acquire_lock('l', 'b', 5)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"true, changed",l|b|1000000061|1000000066}',
-  '[lock] acquire: a lapsed lock is taken by anyone');
+  '[lock] acquire: any owner can acquire an expired lock');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -33,7 +33,7 @@ SELECT pg_temp.advance(61);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.acquire_lock('l', 'a', 5)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"true, changed",l|a|1000000061|1000000066}',
-  '[lock] acquire: the owner of a lapsed lock takes it anew');
+  '[lock] acquire: an owner whose lock has expired can acquire it again');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -41,7 +41,7 @@ SELECT pg_temp.advance(60);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.acquire_lock('l', 'a', 5)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"true, changed",l|a|1000000000|1000000065}',
-  '[lock] acquire: the owner renews, to ttl_s from now and not added');
+  '[lock] acquire: a repeated call by the owner sets the deadline to ttl_s from now');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -56,13 +56,13 @@ SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.acquire_lock(%L, ''a'', 60)', NULL, '', repeat('x', 256), repeat('é', 128), '__alkstore_', '__alkstore_x', repeat('é', 127)),
   array_fill('AK001 invalid_name: name'::text, ARRAY[6]) || '{true}',
-  '[name] acquire: a lock''s name that cannot exist, or is reserved, is refused');
+  '[name] acquire: an invalid or reserved lock name is rejected');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.acquire_lock(''l'', %L, 60)', NULL, '', repeat('x', 256), repeat('é', 128), '__alkstore_x'),
   array_fill('AK001 invalid_name: owner'::text, ARRAY[4]) || '{true}',
-  '[name] acquire: an owner''s name has 1 to 255 bytes, and may start with anything');
+  '[name] acquire: an owner''s name has 1 to 255 bytes, and may have the reserved prefix');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -78,7 +78,7 @@ SELECT is(
   pg_temp.answers('alkstore.acquire_lock(%s)', $$'', '', 0$$, $$'l', '', 0$$, $$'l', 'a', 0$$, $$'l', 'a', 2147483647$$)
     || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{AK001 invalid_name: name,AK001 invalid_name: owner,AK003 invalid_option: ttl_s,true,l|a|1000000000|3147483647}',
-  '[refusals] acquire: name, owner and ttl_s are judged in this order');
+  '[refusals] acquire: name, owner and ttl_s are validated in this order');
 
 SELECT pg_temp.fresh();
 SAVEPOINT before;
@@ -87,7 +87,7 @@ ROLLBACK TO before;
 SELECT is(
   pg_temp.answers('alkstore.acquire_lock(''l'', %L, 60)', 'b'),
   '{true}',
-  '[lock] acquire: it belongs to the caller''s transaction');
+  '[lock] acquire: the call is part of the caller''s transaction');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.acquire_lock('once ' || n, 'a', 1)) FROM generate_series(1, 250) n;
@@ -101,7 +101,7 @@ SELECT is(
     $$acquire_lock('l', 'b', 60)$$, $$renew_lock('once 1', 'a', 60)$$, $$acquire_lock('l', 'a', 60)$$, $$renew_lock('l', 'a', 60)$$,
     $$lead_schedules('a', 60)$$]) call),
   '{251,251,151,51,2}',
-  '[lock] a call that takes or renews a lock deletes up to 100 lapsed ones, and a false one none');
+  '[lock] a successful acquire or renew deletes up to 100 expired locks, and an unsuccessful one deletes none');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.lead_schedules('a', 1), alkstore.acquire_lock('lapsed', 'a', 1), alkstore.acquire_lock('held', 'a', 2);
@@ -109,7 +109,7 @@ SELECT pg_temp.advance(2);
 SELECT alkstore.acquire_lock('l', 'a', 60);
 SELECT is(
   pg_temp.lines('SELECT name FROM alkstore._lock ORDER BY name'), '{__alkstore_scheduler,held,l}',
-  '[lock] the row of the last leader is kept, and that of a lock at its deadline');
+  '[lock] the cleanup of expired locks keeps the last scheduler leader, and a lock that is at its deadline');
 
 SELECT * FROM finish();
 ROLLBACK;

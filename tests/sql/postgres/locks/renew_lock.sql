@@ -11,14 +11,14 @@ SELECT pg_temp.advance(60);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.renew_lock('l', 'a', 5)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"true, changed",l|a|1000000000|1000000065}',
-  '[lock] renew: the owner renews up to the very second of the deadline, to ttl_s from now');
+  '[lock] renew: up to and including its deadline, the owner can extend a lock to ttl_s from now');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
 SELECT pg_temp.advance(61);
 SELECT is(
   pg_temp.effect($$alkstore.renew_lock('l', 'a', 60)$$), 'false, untouched',
-  '[lock] renew: who has lapsed is refused even if nobody took the lock');
+  '[lock] renew: an owner whose lock has expired cannot renew it, even if it is still free');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -27,7 +27,7 @@ SELECT alkstore.acquire_lock('l', 'b', 60);
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.renew_lock('l', 'a', 60)$$)] || pg_temp.lines('SELECT * FROM alkstore.locks'),
   '{"false, untouched",l|b|1000000061|1000000121}',
-  '[lock] renew: whose lock was taken is refused');
+  '[lock] renew: a former owner cannot renew a lock that another owner has acquired');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);
@@ -36,19 +36,19 @@ SELECT is(
     pg_temp.effect($$alkstore.renew_lock('l', 'b', 60)$$), pg_temp.effect($$alkstore.renew_lock('l', 'A', 60)$$),
     pg_temp.effect($$alkstore.renew_lock('L', 'a', 60)$$), pg_temp.effect($$alkstore.renew_lock('none', 'a', 60)$$)],
   array_fill('false, untouched'::text, ARRAY[4]),
-  '[idle] renew: another''s lock, or one that is free, is left alone');
+  '[idle] renew: nothing is written if the lock is free or has another owner');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.renew_lock(%L, ''a'', 60)', NULL, '', repeat('x', 256), repeat('é', 128), '__alkstore_', '__alkstore_x', repeat('é', 127)),
   array_fill('AK001 invalid_name: name'::text, ARRAY[6]) || '{false}',
-  '[name] renew: a lock''s name that cannot exist, or is reserved, is refused');
+  '[name] renew: an invalid or reserved lock name is rejected');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.renew_lock(''l'', %L, 60)', NULL, '', repeat('x', 256), repeat('é', 128), '__alkstore_x'),
   array_fill('AK001 invalid_name: owner'::text, ARRAY[4]) || '{false}',
-  '[name] renew: an owner''s name has 1 to 255 bytes, and may start with anything');
+  '[name] renew: an owner''s name has 1 to 255 bytes, and may have the reserved prefix');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.acquire_lock('l', 'a', 60);

@@ -8,7 +8,7 @@ SELECT pg_temp.fresh();
 SELECT alkstore.check_in('w', 'q', 1);
 SELECT is(
   pg_temp.lines('SELECT json_object_keys(row_to_json(a)) FROM alkstore.activity a'),
-  '{minute,queue,workers,done,retried,failed,waited,took}', '[activity] its columns, in order');
+  '{minute,queue,workers,done,retried,failed,waited,took}', '[activity] activity has the documented columns, in order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.check_in('v', 'q', 1, 0, 1, 10, 100, '{1,2}', '{1}'), alkstore.check_in('w', 'q', 1, 0, 2, 20, 200, '{1}', '{0,0,5}'),
@@ -21,7 +21,7 @@ CREATE TEMPORARY TABLE told AS SELECT * FROM alkstore.activity;
 SELECT is(
   pg_temp.lines('SELECT * FROM told ORDER BY minute, queue'),
   ARRAY['999999960|q|2|7|30|300|[2,2]|[1,0,5]', '999999960|r|1|3|30|300|[]|[7]', '1000000020|q|1|5|0|0|[]|[]'],
-  '[activity] a row for each minute and queue, summed over all workers');
+  '[activity] activity has one row for each minute and queue, summed over all workers');
 
 SELECT pg_temp.advance(180);
 SELECT alkstore.check_in('v', 's', 1);
@@ -29,7 +29,7 @@ SELECT is(
   pg_temp.lines('SELECT worker_id, minute, queue FROM alkstore._activity ORDER BY minute, queue')
   || pg_temp.lines('(TABLE told EXCEPT ALL TABLE alkstore.activity) UNION ALL (TABLE alkstore.activity EXCEPT ALL TABLE told)'),
   '{|999999960|q,|999999960|r,|1000000020|q,v|1000000200|s,1000000200|s|1|0|0|0|[]|[]}',
-  '[activity] PostgreSQL: the workers of a past minute become one row of the table, and the view stays the same');
+  '[activity] PostgreSQL: merging the rows of a past minute does not change the view');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.check_in('w', 'q', 1, 0, 1, 10, 100, '{1,2}', '{1}'), alkstore.check_in('w', 'r', 1, 0, 2, 20, 200, '{}', '{7}');
@@ -52,7 +52,7 @@ SELECT is(
     '999999960|q|1|1', '999999960|r|1|2', '1000000020|q|1|3', '1000086360|s|1|0',
     '0|q|0|1', '0|r|0|2', '1000000020|q|1|3', '1000086360|s|1|0',
     '0|q|0|4|40|400|[2,2]|[1,0,5]', '0|r|0|2|20|200|[]|[7]', '1000086360|s|1|0|0|0|[]|[]', '1000086420|s|1|0|0|0|[]|[]'],
-  '[activity] minutes older than a day are folded into one row for each queue, and the sums never fall');
+  '[activity] minutes older than a day are merged into one row for each queue, and the totals never decrease');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -12,7 +12,7 @@ SELECT alkstore.check_in('w', 'q', 4, 0, 1, 1, 1, '{1,0,0,2}', '{3}');
 SELECT is(
   pg_temp.lines('SELECT * FROM alkstore.activity') || pg_temp.lines('SELECT * FROM alkstore.workers'),
   ARRAY['999999960|q|1|21|3|2|[24,0,0,2]|[3,3,20]', 'w|q|1000000010|4|0'],
-  '[check-in] what a worker tells is added up for the minute, and its last word stands in workers');
+  '[check-in] activity sums a worker''s check-ins by minute, and workers shows its latest check-in');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.check_in('w', 'q', 0);
@@ -29,7 +29,7 @@ SELECT is(
   pg_temp.lines('SELECT worker_id, queue, busy FROM alkstore.workers ORDER BY queue')
   || pg_temp.lines('SELECT queue, workers, done FROM alkstore.activity ORDER BY queue'),
   '{w|__alkstore_outbox_mail|2,w|q|1,__alkstore_outbox_mail|1|6,q|1|5}',
-  '[check-in] a worker tells of each queue apart, also of an outbox');
+  '[check-in] a worker checks in separately for each queue or outbox');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -39,7 +39,7 @@ SELECT is(
   || pg_temp.lines('SELECT worker_id, queue FROM alkstore.workers'),
   array_fill('AK001 invalid_name: worker_id'::text, ARRAY[4]) || array_fill('AK001 invalid_name: queue'::text, ARRAY[4])
   || '{"",__alkstore_w|__alkstore_q}'::text[],
-  '[name] check_in: worker_id and queue are names, with any prefix');
+  '[name] check_in: worker_id and queue must be valid names, and may have the reserved prefix');
 
 SELECT pg_temp.fresh();
 CREATE TEMPORARY TABLE refused AS

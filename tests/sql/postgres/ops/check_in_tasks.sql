@@ -47,7 +47,7 @@ SELECT alkstore.check_in_tasks('q', '[{"task": "a", "done": 2, "took": {"96": 2}
 SELECT pg_temp.expect(
   $$ SELECT took_ms, waited_ms FROM alkstore.task_activity ORDER BY task, started_at NULLS FIRST $$,
   '199|33');
-SELECT pg_temp.verdict('[check-in-tasks] exact sums replace the sums of the keys');
+SELECT pg_temp.verdict('[check-in-tasks] reported exact sums override the sums computed from the histogram');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.check_in_tasks('q', json_agg(json_build_object('task', 't' || i, 'done', 1))) FROM generate_series(1, 256) i;

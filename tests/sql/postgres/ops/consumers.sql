@@ -8,7 +8,7 @@ SELECT pg_temp.fresh();
 SELECT alkstore.subscribe('s', 'c');
 SELECT is(
   pg_temp.lines('SELECT json_object_keys(row_to_json(c)) FROM alkstore.consumers c'),
-  '{stream,consumer,event_offset,saved_at,lag,oldest_unread_at}', '[streams] consumers: its columns, in order');
+  '{stream,consumer,event_offset,saved_at,lag,oldest_unread_at}', '[streams] consumers has the documented columns, in order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.publish('s', '1');
@@ -19,7 +19,7 @@ SELECT alkstore.subscribe('s', 'two', event_offset) FROM alkstore.read_stream('s
 SELECT is(
   pg_temp.lines('SELECT stream, consumer, saved_at, lag, oldest_unread_at FROM alkstore.consumers ORDER BY stream, consumer'),
   '{new|c|1000000005|0|NULL,s|all|1000000005|3|1000000000,s|none|1000000005|0|NULL,s|two|1000000005|2|1000000005}',
-  '[streams] consumers: where each one is, and what it has still to read');
+  '[streams] consumers shows the offset and the unread events of each consumer');
 
 SELECT * FROM finish();
 ROLLBACK;

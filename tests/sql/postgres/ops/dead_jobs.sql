@@ -11,7 +11,7 @@ SELECT is(
   pg_temp.lines($$
     SELECT attname, format_type(atttypid, atttypmod) FROM pg_attribute
     WHERE attrelid = 'alkstore.jobs'::regclass AND attnum > 0 ORDER BY attnum $$),
-  '[dead-move] the columns of dead_jobs are those of jobs');
+  '[dead-move] dead_jobs has the same columns as jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1'); SELECT alkstore.claim('p', 'w'); SELECT alkstore.fail('p', 1, 1, 'boom');
@@ -25,7 +25,7 @@ SELECT is(
     '1|p|dead|1|0|1|3|300|5|NULL|w|1000000000|1000000000|NULL|1000000000|1000000300|NULL|boom|1000000000|0|dead|NULL|NULL',
     '2|q|dead|2|0|1|3|300|5|NULL|w|1000000000|1000000000|1000000010|1000000000|1000000300|NULL|expired|1000000301|0|dead|NULL|NULL',
     '3|q|dead|3|0|1|1|300|5|NULL|w|1000000000|1000000000|NULL|1000000000|1000000300|NULL|max attempts exceeded|1000000301|0|dead|NULL|NULL'],
-  '[dead-move] dead_jobs shows the dead of all queues, with last_error and died_at, and nobody else');
+  '[dead-move] dead_jobs shows only dead jobs, from all queues, with last_error and died_at');
 
 SELECT * FROM finish();
 ROLLBACK;

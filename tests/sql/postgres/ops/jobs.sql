@@ -13,10 +13,10 @@ SELECT is(
     "created_at|timestamp with time zone","run_at|timestamp with time zone","expires_at|timestamp with time zone",
     "claimed_at|timestamp with time zone","claim_expires_at|timestamp with time zone",retry_error|text,last_error|text,
     "died_at|timestamp with time zone",released|bigint,condition|text,unique_key|text,serial_key|text}',
-  '[get-job] the columns of jobs, in order');
+  '[get-job] jobs has the documented columns, in order');
 SELECT is(
   pg_temp.lines($$ SELECT prorettype::regtype, proretset FROM pg_proc WHERE oid = 'alkstore.get_job(text, bigint)'::regprocedure $$),
-  '{alkstore.jobs|true}', '[get-job] one job has the columns of jobs');
+  '{alkstore.jobs|true}', '[get-job] looking up one job returns the columns of jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('p', '2'); SELECT alkstore.enqueue('q', '3', delay_s => 60);
@@ -32,8 +32,8 @@ SELECT is(
 SELECT pg_temp.advance(301);
 SELECT is(
   pg_temp.lines($$ SELECT state, worker_id, last_error FROM alkstore.jobs WHERE job_id = 7 $$), '{processing|w|NULL}',
-  '[get-job] jobs shows a lapsed claim without attempts left as it is until a claim buries it');
-SELECT is(pg_temp.effect($$ count(*) FROM alkstore.jobs $$), '6, untouched', '[get-job] to look at jobs writes nothing');
+  '[get-job] jobs shows an exhausted job as processing until a claim dead-letters it');
+SELECT is(pg_temp.effect($$ count(*) FROM alkstore.jobs $$), '6, untouched', '[get-job] reading jobs writes nothing');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2]', visibility_timeout_s => 10, priority => 9);
@@ -48,12 +48,12 @@ SELECT is(
   pg_temp.lines($$ SELECT job_id, string_agg(condition, ' ' ORDER BY at) FROM seen GROUP BY job_id ORDER BY job_id $$),
   '{1|dead dead dead,2|processing processing lapsed,3|processing processing expired,4|ready ready ready,5|ready ready expired,
     6|delayed ready ready,7|delayed delayed ready,8|delayed delayed expired}',
-  '[condition] what each job is, at its instants and a second later');
+  '[condition] condition changes at run_at, and one second after claim_expires_at or expires_at');
 SELECT is(
   pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w', 99) ORDER BY job_id $$)
     || pg_temp.lines($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY job_id $$),
   '{2,4,6,7,1|dead,2|processing,3|expired,4|processing,5|expired,6|processing,7|processing,8|expired}',
-  '[condition] a claim takes what is ready or lapsed');
+  '[condition] a claim returns the jobs whose condition is ready or lapsed');
 
 SELECT * FROM finish();
 ROLLBACK;

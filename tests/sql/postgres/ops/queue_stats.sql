@@ -10,10 +10,10 @@ SELECT is(
     WHERE attrelid = 'alkstore.queue_stats'::regclass AND attnum > 0 ORDER BY attnum $$),
   '{queue|text,ready|bigint,delayed|bigint,processing|bigint,lapsed|bigint,expired|bigint,dead|bigint,
     "oldest_ready_at|timestamp with time zone",waiting|bigint,paused|boolean}',
-  '[queue-stats] the columns of queue_stats, in order');
+  '[queue-stats] queue_stats has the documented columns, in order');
 
 SELECT pg_temp.fresh();
-SELECT is(pg_temp.lines($$ SELECT * FROM alkstore.queue_stats $$), '{}', '[queue-stats] no row where there is no job');
+SELECT is(pg_temp.lines($$ SELECT * FROM alkstore.queue_stats $$), '{}', '[queue-stats] a queue without jobs has no row');
 
 -- Jobs of each kind, and of each kind past their expiry, in numbers that tell them apart.
 SELECT pg_temp.fresh();
@@ -35,18 +35,18 @@ SELECT pg_temp.advance(100);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.queue_stats ORDER BY queue COLLATE "C" $$),
   '{P|0|0|0|0|0|1|NULL|0|false,p|0|1|0|0|0|0|NULL|0|false,q|5|7|2|3|4|6|1000000005|0|false}',
-  '[queue-stats] each job counts once, and the oldest ready one is told');
+  '[queue-stats] each job is counted once, and the oldest ready job is reported');
 SELECT is(
   pg_temp.lines($$ SELECT ready + delayed + processing + lapsed + expired FROM alkstore.queue_stats WHERE queue = 'q' $$)
     || pg_temp.lines($$ SELECT count(*) FROM alkstore.jobs WHERE queue = 'q' AND state <> 'dead' $$),
-  '{21,21}', '[queue-stats] the live jobs add up');
+  '{21,21}', '[queue-stats] the counts by condition add up to the number of live jobs');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', '1', visibility_timeout_s => 10)) FROM generate_series(1, 102);
 SELECT count(*) FROM alkstore.claim('q', 'w', 102); SELECT pg_temp.advance(11); SELECT alkstore.claim('q', 'v');
 SELECT is(pg_temp.lines($$ SELECT ready, processing, lapsed FROM alkstore.queue_stats $$), '{0|1|101}',
-  '[queue-stats] a lapsed job is lapsed until a claim takes it');
-SELECT is(pg_temp.effect($$ count(*) FROM alkstore.queue_stats $$), '1, untouched', '[queue-stats] to look writes nothing');
+  '[queue-stats] a job is counted as lapsed until it is claimed again');
+SELECT is(pg_temp.effect($$ count(*) FROM alkstore.queue_stats $$), '1, untouched', '[queue-stats] reading queue_stats writes nothing');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -13,7 +13,7 @@ SELECT pg_temp.advance(10); SELECT alkstore.claim('q', 'w');
 SELECT pg_temp.advance(10); SELECT alkstore.fail('q', 1, 3, 'boom');
 SELECT is(pg_temp.lines($$ SELECT * FROM alkstore.jobs $$), ARRAY[
     '1|q|dead|{"b":1, "a":[1.0,1e2]}|7|3|5|60|9|77|w|1000000000|1000000021|1000001000|1000000030|1000000090|oops|boom|1000000040|1|dead|NULL|NULL'],
-  '[dead-move] a dead job keeps its id, payload, stamps, attempts and instants');
+  '[dead-move] a dead job keeps its ID, payload, options, attempts and timestamps');
 
 -- Four ways to die: fail, retry, sweep and, by a claim, too many lapses.
 SELECT pg_temp.fresh();
@@ -26,7 +26,7 @@ SELECT is(
   pg_temp.lines($$ SELECT count(*) FROM alkstore._job $$)
     || pg_temp.lines($$ SELECT job_id, state, last_error FROM alkstore.jobs ORDER BY job_id $$),
   '{0,1|dead|failed,"2|dead|max attempts exceeded",3|dead|expired,"4|dead|max attempts exceeded"}',
-  '[dead-move] a dead job is in the dead storage alone, however it died');
+  '[dead-move] a dead job is stored only in the dead-letter table, however it died');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1, expires_s => 10); SELECT alkstore.claim('q', 'w');
@@ -41,7 +41,7 @@ SELECT is(
     pg_temp.effect($$ alkstore.sweep_expired('q') $$),
     pg_temp.effect($$ alkstore.claim('q', 'w') $$)],
   '{"P0001, untouched","P0001, untouched","P0001, untouched","P0001, untouched"}',
-  '[dead-move] a move that breaks off leaves the job where it was');
+  '[dead-move] an error while a job is being dead-lettered leaves the job unchanged');
 DROP TRIGGER break ON alkstore._job;
 
 SELECT pg_temp.fresh();

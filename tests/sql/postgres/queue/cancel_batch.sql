@@ -67,7 +67,7 @@ SELECT alkstore.cancel_batch('p', 1, 0);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim_with_capacity('p', 'w', 9) WHERE job_id > 0 $$);
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '1|waiting', '2|dead');
-SELECT pg_temp.verdict('[cancel-batch] a parent that was ready cannot be claimed once it is marked');
+SELECT pg_temp.verdict('[cancel-batch] a parent that was ready cannot be claimed once it is marked for cancellation');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
@@ -279,7 +279,7 @@ SELECT alkstore.revive('p', 1);
 SELECT pg_temp.expect($$ SELECT job_id, state FROM alkstore.batches ORDER BY 1 $$, '1|waiting');
 SELECT alkstore.cancel('c', 2);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT pg_temp.verdict('[cancel-batch] reviving a dead parent removes its mark');
+SELECT pg_temp.verdict('[cancel-batch] reviving a dead parent removes its cancellation mark');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');

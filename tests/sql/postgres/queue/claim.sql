@@ -13,7 +13,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT payload, worker_id FROM alkstore.claim('q', 'b', 2) $$)
   || pg_temp.lines($$ SELECT payload, worker_id FROM alkstore.claim('q', 'c', 2) $$),
   ARRAY['1|a', '2|a', '3|b'],
-  '[claim-once] a job is handed out once');
+  '[claim-once] a job is returned by only one claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '0', visibility_timeout_s => 1);
@@ -27,7 +27,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'w', 5) $$)
   || pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'w', 99) $$),
   ARRAY['1', '5', 'NULL', '1', '5', '9'],
-  '[claim-once] a claim hands out n jobs at most');
+  '[claim-once] a claim returns n jobs at most');
 
 -- [claim-ready]
 SELECT pg_temp.fresh();
@@ -44,7 +44,7 @@ SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 60);
 SELECT alkstore.claim('q', 'w');
 SELECT pg_temp.advance(60);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{}',
-  '[claim-ready] a claim still holds at its claim_expires_at');
+  '[claim-ready] a claim is still valid at its claim_expires_at');
 SELECT pg_temp.advance(1);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{1}',
   '[claim-ready] a second after its claim_expires_at the job is ready');
@@ -70,7 +70,7 @@ SELECT alkstore.enqueue('q', '2', visibility_timeout_s => 10, expires_s => 10);
 SELECT alkstore.claim('q', 'w', 2);
 SELECT pg_temp.advance(11);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 9) $$), '{1}',
-  '[claim-ready] a lapsed claim on an expired job is not taken over');
+  '[claim-ready] an expired job is not claimed again after its claim lapses');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('q', '2', delay_s => 0);
@@ -82,7 +82,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT alkstore.next_due('q') <= alkstore._now() $$)
   || pg_temp.lines($$ SELECT payload, run_at FROM alkstore.claim('q', 'w', 9) $$),
   ARRAY['4|1', 'true', '1|1000000000', '2|1000000000', '3|1000000000', '5|1000000000'],
-  '[claim-ready] a job without a delay is ready, however far the clock is put back');
+  '[claim-ready] a job without a delay is ready, however far the clock moves back');
 
 -- Enough of them to be moved at once, which the clock then contradicts.
 SELECT pg_temp.fresh();
@@ -114,7 +114,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT pg_temp.advance(2) $$)
   || pg_temp.lines($$ SELECT payload, attempt FROM alkstore.claim('q', 'v', 2) $$),
   ARRAY['1|2', 'NULL', 'true|true', 'NULL', '4|2', '5|2', 'NULL', '3|2', '6|2'],
-  '[claim-ready] when the clock steps back, claims that had lapsed hold again');
+  '[claim-ready] when the clock steps back, claims that had lapsed are valid again');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 10, visibility_timeout_s => 2);
@@ -138,28 +138,28 @@ SELECT is(
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', to_json(p), priority => p) FROM unnest('{0,5,1,9}'::int[]) p;
 SELECT is(pg_temp.lines($$ SELECT priority FROM alkstore.claim('q', 'w', 4) $$), '{9,5,1,0}',
-  '[claim-order] the highest priority first');
+  '[claim-order] the job with the highest priority is claimed first');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', to_json(p), priority => p) FROM unnest('{0,-2147483648,2147483647,-1,-2147483647,2147483646,1}'::int[]) p;
 SELECT is(
   pg_temp.lines($$ SELECT priority FROM alkstore.claim('q', 'w', 9) $$),
   '{2147483647,2147483646,1,0,-1,-2147483647,-2147483648}',
-  '[claim-order] priorities rank over all of their range');
+  '[claim-order] priorities are ordered correctly over their whole range');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', to_json(p), run_at => to_timestamp(1000000000 - s), priority => p)
 FROM (VALUES (0, 0), (0, 20), (0, 10), (1, 10), (0, 20), (1, 10), (0, 0)) job (p, s);
 SELECT is(
   pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$), '{4,6,2,5,3,1,7}',
-  '[claim-order] then the earliest run_at, then the lowest id');
+  '[claim-order] jobs of equal priority are ordered by run_at, then by ID');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', to_json(p), run_at => to_timestamp(1000000000 - s), priority => p)
 FROM (VALUES (0, 0), (0, 20), (0, 10), (1, 10), (0, 20), (1, 10), (0, 0)) job (p, s);
 SELECT is(
   pg_temp.lines($$ SELECT c.job_id FROM generate_series(1, 9) i, alkstore.claim('q', i::text) c $$), '{4,6,2,5,3,1,7}',
-  '[claim-order] the order is the same one job at a time');
+  '[claim-order] the order is the same when jobs are claimed one at a time');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '"lapsed"', priority => 1, visibility_timeout_s => 5);
@@ -173,7 +173,7 @@ SELECT is(
   pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 2) $$)
   || pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 9) $$),
   ARRAY['delayed, first', 'lapsed', 'ready', 'delayed', 'new', 'delayed, of low priority', 'ready, last'],
-  '[claim-order] delayed jobs and lapsed claims rank among the others');
+  '[claim-order] due and lapsed jobs are ordered together with the other ready jobs');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', '"lapsed"', priority => g % 5, visibility_timeout_s => 10)) FROM generate_series(1, 60) g;
@@ -189,7 +189,7 @@ SELECT is(
       SELECT *, row_number() OVER (ORDER BY priority DESC, run_at, job_id) AS position
       FROM alkstore.jobs WHERE expires_at IS NULL) j $$),
   ARRAY['260', '260|260'],
-  '[claim-order] hundreds that became due at once rank among the others');
+  '[claim-order] the order holds when hundreds of jobs become due at once');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', '1', priority => g * 37 % 101, run_at => to_timestamp(1000000000 - g * 41 % 103))) FROM generate_series(1, 2000) g;
@@ -197,7 +197,7 @@ ANALYZE alkstore._job;
 SELECT results_eq(
   $$ SELECT job_id FROM alkstore.claim('q', 'w', 6) $$,
   $$ SELECT job_id FROM alkstore.jobs ORDER BY priority DESC, run_at, job_id LIMIT 6 $$,
-  '[claim-order] six of 2,000, the statistics being fresh');
+  '[claim-order] after ANALYZE, a claim returns the first six of 2,000 jobs in order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]');
@@ -207,20 +207,20 @@ SELECT alkstore.retry('q', 1, 1, 'e', 0), alkstore.release('q', 2, 1);
 SELECT is(
   pg_temp.lines($$ SELECT job_id, run_at FROM alkstore.claim('q', 'w', 3) $$),
   ARRAY['2|1000000000', '3|1000000000', '1|1000000010'],
-  '[claim-order] a retried job ranks by its new run_at, a released one by its old');
+  '[claim-order] a retried job is ordered by its new run_at, and a released job by its old one');
 
 -- As if others had held the row of 2 when this session made its first claim of the second.
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('q', '2', delay_s => 1); SELECT pg_temp.advance(1);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore._set_mark('q', alkstore._now(), 1);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{2}',
-  '[claim-order] where nothing is left a claim looks again at what has become due');
+  '[claim-order] a resumed index scan that finds nothing checks again for due jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', n, serial_key => 'k') FROM generate_series(1, 2) n; SELECT alkstore.enqueue('q', '3', serial_key => 'other');
 SELECT alkstore.claim('q', 'w'); SELECT alkstore._set_mark('q', alkstore._now(), 1);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 9) $$), '{3}',
-  '[claim-order] a claim that goes on from a mark respects serial keys');
+  '[claim-order] a resumed index scan respects serial keys');
 SELECT set_config('alkstore._claim_mark', '', false);
 
 -- What finished jobs leave in the index costs every claim a walk, until a vacuum may take it away.
@@ -235,20 +235,20 @@ SELECT is(
   pg_temp.lines($$ SELECT c.payload FROM generate_series(1, 3) i, alkstore.claim('walk', i::text) c $$)
   || pg_temp.lines($$ SELECT c.payload FROM generate_series(1, 2) i, alkstore.claim('other', i::text) c $$),
   ARRAY['2', '3', '5', '4'],
-  '[claim-order] a claim may go on from where a costly walk ended, and finds the rest all the same');
+  '[claim-order] a claim can resume an expensive index scan, and no job is missed');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', n::text, delay_s => 1) FROM generate_series(1, 150) n; SELECT pg_temp.advance(2);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.enqueue('q', '9', priority => 9);
 SELECT is(pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$), '{9}',
-  '[claim-order] what a claim writes for many jobs that became due is no costly walk');
+  '[claim-order] after a claim has promoted many due jobs, the next claim finds a new job of higher priority');
 SELECT alkstore.enqueue('walk', '6');
 SELECT alkstore.claim('walk', 'w');
 SELECT pg_temp.advance(1);
 SELECT alkstore.enqueue('walk', '7'), alkstore.enqueue('walk', '8', priority => 9);
 SELECT is(
   pg_temp.lines($$ SELECT payload FROM alkstore.claim('walk', 'w', 2) $$), '{8,7}',
-  '[claim-order] the next second begins at the head again');
+  '[claim-order] a saved scan position is ignored in the next second');
 
 -- [claim-n]
 SELECT pg_temp.fresh();
@@ -268,7 +268,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'w') $$)
   || pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', n => 5) $$),
   ARRAY['1', '1', '3'],
-  '[claim-n] NULL and no n are one');
+  '[claim-n] n is 1 if it is NULL or omitted');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]');
@@ -278,21 +278,21 @@ SELECT is(
   pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 2147483647) $$)
   || pg_temp.lines($$ SELECT payload FROM alkstore.claim('due', 'w', 9223372036854775807) $$),
   ARRAY['1', '2', '3', '4', '5', '6'],
-  '[claim-n] n has 64 bits');
+  '[claim-n] n can be a 64-bit integer');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1');
 SELECT is(
   pg_temp.answers('alkstore.claim(''q'', ''w'', %s)', '1.5', '''x''', '9223372036854775808'),
   ARRAY['42883', '22P02', '42883'],
-  '[claim-n] what is no whole number is refused');
+  '[claim-n] an n that is not a whole number is rejected');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', delay_s => 1), alkstore.enqueue('other', '2');
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.claim('q', 'w', 9) $$) || pg_temp.lines($$ SELECT * FROM alkstore.claim('empty', 'w', 9) $$),
   '{}'::text[],
-  '[claim-n] no row when nothing is ready');
+  '[claim-n] a claim returns no rows if no job is ready');
 
 -- [claim-stamps]
 SELECT is(
@@ -303,7 +303,7 @@ SELECT is(
     'max_attempts|bigint', 'worker_id|text', 'claimed_at|timestamp with time zone', 'run_at|timestamp with time zone',
     'expires_at|timestamp with time zone', 'created_at|timestamp with time zone', 'alone|boolean', 'serial_key|text',
     'counted_attempt|bigint', 'limited|boolean'],
-  '[claim-stamps] the columns of a claim');
+  '[claim-stamps] a claim returns the documented columns');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '{"a": 1}', delay_s => 5, priority => 2, expires_s => 900, max_attempts => 4, visibility_timeout_s => 60);
@@ -311,18 +311,18 @@ SELECT pg_temp.advance(10);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.claim('q', 'w') $$),
   ARRAY['1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|false|NULL|1|false'],
-  '[claim-stamps] a claim returns the job as claimed');
+  '[claim-stamps] a claim returns the job''s values after the claim');
 SELECT is(
   pg_temp.lines('SELECT state, attempts, worker_id, claimed_at, claim_expires_at, released FROM alkstore.jobs'),
   ARRAY['processing|1|w|1000000010|1000000070|0'],
-  '[claim-stamps] the job is processing, its attempt counted');
+  '[claim-stamps] a claimed job is processing, and its attempt is counted');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 1), alkstore.enqueue('q', '2', visibility_timeout_s => 2147483647);
 SELECT is(
   pg_temp.lines($$ SELECT payload, claim_expires_at FROM alkstore.claim('q', 'w', 2) $$),
   ARRAY['1|1000000001', '2|3147483647'],
-  '[claim-stamps] each job runs out by its own visibility_timeout_s');
+  '[claim-stamps] each job''s deadline follows from its own visibility_timeout_s');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2147483647);
@@ -333,7 +333,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT attempt FROM alkstore.claim('q', 'w') $$)
   || pg_temp.lines($$ SELECT alkstore.ack('q', 1, 2147483648) $$),
   ARRAY['2147483647', 'true', '2147483648', 'true'],
-  '[claim-stamps] attempt numbers go on past 2^31');
+  '[claim-stamps] attempt numbers can exceed 2^31');
 
 -- [counted-attempt]
 SELECT pg_temp.fresh();
@@ -372,7 +372,7 @@ SELECT alkstore.outbox_enqueue('mail', '1');
 SELECT alkstore.release(queue, job_id, attempt) FROM alkstore.outbox_claim('mail', 'w');
 SELECT is(
   pg_temp.lines($$ SELECT attempt, counted_attempt FROM alkstore.outbox_claim('mail', 'w') $$), ARRAY['2|1'],
-  '[counted-attempt] an outbox claim has the column too');
+  '[counted-attempt] an outbox claim also returns counted_attempt');
 
 -- [reclaim]
 SELECT pg_temp.fresh();
@@ -382,16 +382,16 @@ SELECT pg_temp.advance(61);
 SELECT is(
   pg_temp.lines('SELECT state, attempts, worker_id, claimed_at, claim_expires_at, last_error FROM alkstore.jobs'),
   ARRAY['processing|1|w|1000000000|1000000060|NULL'],
-  '[reclaim] a lapse changes nothing');
+  '[reclaim] the stored job does not change when its claim lapses');
 SELECT is(
   pg_temp.lines($$ SELECT payload, attempt, worker_id, claimed_at, claim_expires_at, run_at FROM alkstore.claim('q', 'v') $$),
   ARRAY['1|2|v|1000000061|1000000121|1000000000'],
-  '[reclaim] taking over a lapsed claim costs an attempt');
+  '[reclaim] claiming a lapsed job again uses an attempt');
 SELECT pg_temp.advance(61);
 SELECT is(
   pg_temp.lines($$ SELECT payload, attempt, worker_id FROM alkstore.claim('q', 'v') $$),
   ARRAY['1|3|v'],
-  '[reclaim] the same worker''s name makes no difference');
+  '[reclaim] claiming a lapsed job again under the same worker_id also uses an attempt');
 
 -- [alone]
 SELECT pg_temp.fresh();
@@ -404,7 +404,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT worker_id, payload, alone FROM alkstore.claim('q', 'b', 9) $$)
   || pg_temp.lines($$ SELECT worker_id, payload, alone FROM alkstore.claim('q', 'c', 9) $$),
   ARRAY['a|1|true', 'b|2|true', 'c|3|false', 'c|4|false'],
-  '[alone] on its last attempt after a lapse a job is handed out alone');
+  '[alone] a job on its last attempt after a lapse is claimed with no other job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2, visibility_timeout_s => 10);
@@ -415,7 +415,7 @@ SELECT is(
   pg_temp.lines($$ SELECT worker_id, payload, alone FROM alkstore.claim('q', 'a', 9) $$)
   || pg_temp.lines($$ SELECT worker_id, payload, alone FROM alkstore.claim('q', 'b', 9) $$),
   ARRAY['a|2|false', 'a|3|false', 'b|1|true'],
-  '[alone] it has its place in the order, and others before it come without it');
+  '[alone] a job that must run alone keeps its place in claim order, and earlier jobs are claimed without it');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 10), alkstore.enqueue('q', '2', max_attempts => 2);
@@ -424,7 +424,7 @@ SELECT alkstore.retry('q', 2, 1, delay_s => 11);
 SELECT pg_temp.advance(11);
 SELECT is(
   pg_temp.lines($$ SELECT payload, attempt, alone FROM alkstore.claim('q', 'w', 9) $$), ARRAY['1|2|false', '2|2|false'],
-  '[alone] neither a lapse alone makes it so, nor a last attempt');
+  '[alone] a job must run alone only if it has both lapsed and reached its last attempt');
 
 SELECT alkstore.retry('q', 1, 2, delay_s => 60);
 SELECT pg_temp.advance(60);
@@ -434,7 +434,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT alkstore.release('q', 1, 3) $$)
   || pg_temp.lines($$ SELECT payload, attempt, alone FROM alkstore.claim('q', 'w', 9) $$),
   ARRAY['1|3|true', 'true', '1|4|true'],
-  '[alone] neither retry nor release makes up for a lapse');
+  '[alone] a job that has lapsed must run its last attempt alone, even after a retry or a release');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2, visibility_timeout_s => 10, expires_s => 20);
@@ -445,7 +445,7 @@ SELECT alkstore.enqueue_batch('q', '[2,3]');
 SELECT pg_temp.advance(10);
 SELECT is(
   pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w', 9) $$), ARRAY['2', '3'],
-  '[alone] one that has expired holds nobody up');
+  '[alone] an expired job that would run alone does not block other jobs');
 
 -- [exhausted]
 SELECT pg_temp.fresh();
@@ -457,7 +457,7 @@ SELECT is(
   pg_temp.lines($$ SELECT c.payload FROM generate_series(1, 3) i, alkstore.claim('q', i::text) c $$)
   || pg_temp.lines('SELECT payload, state, last_error FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['2', '1|dead|max attempts exceeded', '2|processing|NULL'],
-  '[exhausted] a spent job does not stand in the way');
+  '[exhausted] a job without attempts left does not block other jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '{"b":1, "a":1e2}', priority => 2, expires_s => 900, max_attempts => 1, visibility_timeout_s => 60,
@@ -467,13 +467,13 @@ SELECT pg_temp.advance(60);
 SELECT is(
   pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'v') $$) || pg_temp.lines('SELECT state FROM alkstore.jobs'),
   ARRAY['0', 'processing'],
-  '[exhausted] not while the claim still holds');
+  '[exhausted] a job on its last attempt is not dead-lettered while its claim is valid');
 SELECT pg_temp.advance(1);
 SELECT is(
   pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'v') $$) || pg_temp.lines('SELECT * FROM alkstore.jobs'),
   ARRAY['0', '1|q|dead|{"b":1, "a":1e2}|2|1|1|60|7|8|w|1000000000|1000000000|1000000900|1000000000|1000000060|NULL|'
     || 'max attempts exceeded|1000000061|0|dead|NULL|NULL'],
-  '[exhausted] a second after its claim_expires_at a claim buries it, though it hands out nothing');
+  '[exhausted] one second after its last deadline, a job is dead-lettered even by a claim that returns nothing');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 1);
@@ -496,7 +496,7 @@ SELECT is(
   || pg_temp.lines($$ SELECT attempt FROM alkstore.claim('q', 'w') $$)
   || pg_temp.lines('SELECT state, attempts, released, last_error FROM alkstore.jobs'),
   ARRAY['1', 'true', '2', 'true', '3', 'NULL', '4', 'NULL', 'dead|4|2|max attempts exceeded'],
-  '[exhausted] released claims do not count');
+  '[exhausted] released claims do not use up a job''s attempts');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', to_json(g), max_attempts => 1)) FROM generate_series(1, 150) g;
@@ -507,7 +507,7 @@ SELECT is(
   pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'v') $$)
   || pg_temp.lines('SELECT state, last_error, count(*) FROM alkstore.jobs GROUP BY 1, 2 ORDER BY 1'),
   ARRAY['151', 'dead|max attempts exceeded|150', 'processing|NULL|1'],
-  '[exhausted] one claim buries them all');
+  '[exhausted] one claim dead-letters many exhausted jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1, visibility_timeout_s => 10, expires_s => 5);
@@ -516,7 +516,7 @@ SELECT pg_temp.advance(11);
 SELECT is(
   pg_temp.lines($$ SELECT count(*) FROM alkstore.claim('q', 'v') $$) || pg_temp.lines('SELECT last_error FROM alkstore.jobs'),
   ARRAY['0', 'max attempts exceeded'],
-  '[exhausted] a job that is past its expires_at too is buried by the claim');
+  '[exhausted] a claim dead-letters an exhausted job that has also expired');
 
 -- [idle]
 SELECT pg_temp.fresh();
@@ -573,7 +573,7 @@ SELECT pg_temp.scanned('alkstore.' || call) AS scanned FROM unnest(ARRAY[
 -- Only a claim that sets a mark also reads the primary key.
 SELECT is(
   pg_temp.lines($$ SELECT replace(scanned, ' _job_pkey', ''), count(*) FROM claim_plans GROUP BY 1 $$), ARRAY['_job_due _job_ready|4'],
-  '[plans] a claim reads the partial indexes, the statistics being those of empty tables or fresh');
+  '[plans] a claim uses the partial indexes, with empty-table or current statistics');
 SELECT is(
   pg_temp.lines('SELECT scanned, count(*) FROM by_id_plans GROUP BY 1 ORDER BY 2'), ARRAY['_dead_job_pkey _job_pkey|2', '_job_pkey|14'],
   '[plans] a call on a job reads the primary key');

@@ -36,7 +36,7 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 4, capacity => 0, idle => false) $$,
   '5|NULL');
-SELECT pg_temp.verdict('[claim-capacity] jobs that may wait are claimed beyond the capacity');
+SELECT pg_temp.verdict('[claim-capacity] jobs that can be prefetched are claimed beyond the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1);
@@ -51,7 +51,7 @@ SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capa
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
   '4|NULL', '5|NULL');
-SELECT pg_temp.verdict('[claim-capacity] the batch ends before a job with one attempt that exceeds the capacity');
+SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job with one attempt that exceeds the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 'a');
@@ -65,7 +65,7 @@ SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capa
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
   '3|NULL', '4|NULL');
-SELECT pg_temp.verdict('[claim-capacity] the batch ends before a job with a serial_key that exceeds the capacity');
+SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job with a serial_key that exceeds the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
@@ -73,7 +73,7 @@ SELECT alkstore.enqueue('q', '1', max_attempts => 1);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
   '1|NULL', '2|NULL', 'NULL|capacity');
-SELECT pg_temp.verdict('[claim-capacity] jobs that may wait count toward the capacity');
+SELECT pg_temp.verdict('[claim-capacity] jobs that can be prefetched count toward the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1) FROM generate_series(1, 4);
@@ -92,7 +92,7 @@ SELECT alkstore.enqueue('q', '1', max_attempts => 1) FROM generate_series(1, 3);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 2, capacity => 2147483647) $$,
   '1|NULL', '2|NULL');
-SELECT pg_temp.verdict('[claim-capacity] a capacity above n does not enlarge the batch');
+SELECT pg_temp.verdict('[claim-capacity] a claim returns at most n jobs, even with a higher capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1');
@@ -102,7 +102,7 @@ SELECT alkstore.enqueue('q', '1', serial_key => 'k', priority => 3);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
   '4|NULL', '3|NULL', 'NULL|capacity');
-SELECT pg_temp.verdict('[claim-capacity] the batch follows claim order');
+SELECT pg_temp.verdict('[claim-capacity] jobs are returned in claim order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 1);
@@ -116,7 +116,7 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
   '2|NULL', '1|NULL', '4|NULL', 'NULL|capacity');
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$, '3|NULL');
-SELECT pg_temp.verdict('[claim-capacity] jobs that have become due or lapsed take their place in the batch');
+SELECT pg_temp.verdict('[claim-capacity] jobs that have become due or lapsed take their place in claim order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1, delay_s => 1) FROM generate_series(1, 150);
@@ -137,7 +137,7 @@ SELECT pg_temp.advance(2);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$,
   '1|NULL', '3|NULL');
-SELECT pg_temp.verdict('[claim-capacity] an expired job does not end the batch');
+SELECT pg_temp.verdict('[claim-capacity] an expired job does not stop the claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 'a') FROM generate_series(1, 3);
@@ -149,7 +149,7 @@ SELECT pg_temp.expect(
 SELECT alkstore.enqueue('q', '1', serial_key => 'a');
 SELECT alkstore.enqueue('q', '1');
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 4, capacity => 0) $$, '8|NULL');
-SELECT pg_temp.verdict('[claim-capacity] a job behind its serial_key neither uses capacity nor ends the batch');
+SELECT pg_temp.verdict('[claim-capacity] a job behind its serial_key neither uses capacity nor stops the claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 'k');
@@ -205,7 +205,7 @@ SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capa
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9) $$, '1|NULL');
 SELECT alkstore.enqueue('q', '1', unique_key => 'u');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.jobs $$, '4');
-SELECT pg_temp.verdict('[claim-capacity] the batch ends before a job that must run alone, even for an idle worker');
+SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job that must run alone, even for an idle worker');
 
 SELECT pg_temp.fresh();
 -- After the lapse, job 1 has one attempt left and must run alone.
@@ -350,7 +350,7 @@ SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$,
   '2|NULL', '3|NULL');
-SELECT pg_temp.verdict('[scope] the jobs and limits of another queue do not end the batch');
+SELECT pg_temp.verdict('[scope] the jobs and limits of another queue do not stop the claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('o', '1');
@@ -410,7 +410,7 @@ SELECT alkstore._set_mark('q', alkstore._now(), 1);
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, idle => false) $$, 'NULL|alone');
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9) $$, '2|NULL');
 SELECT set_config('alkstore._claim_mark', '', false);
-SELECT pg_temp.verdict('[claim-capacity] PostgreSQL: a claim that starts at a mark respects capacity and idle');
+SELECT pg_temp.verdict('[claim-capacity] PostgreSQL: a resumed index scan respects capacity and idle');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1) FROM generate_series(1, 1500);
@@ -419,7 +419,7 @@ SELECT pg_temp.expect(
   '1|NULL', 'NULL|capacity');
 SELECT alkstore.enqueue('q', '1', priority => 1);
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 1) $$, '1501|NULL');
-SELECT pg_temp.verdict('[claim-capacity] PostgreSQL: examining many jobs that do not fit sets no mark');
+SELECT pg_temp.verdict('[claim-capacity] PostgreSQL: examining many jobs that do not fit saves no scan position');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -57,7 +57,7 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_key_prefetch('q', 'w', 9, 0, true, 'i', 1) $$, '1|NULL');
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, 0, true, 'i', 1) $$, 'NULL|duplicate');
-SELECT pg_temp.verdict('[claim-key-prefetch] both calls share their request numbers');
+SELECT pg_temp.verdict('[claim-key-prefetch] claim_with_key_prefetch and claim_with_capacity share their request numbers');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.outbox_enqueue('q', '1', serial_key => 'a', max_attempts => 3);

@@ -132,7 +132,7 @@ SELECT pg_temp.advance(4);
 SELECT alkstore.sweep_expired('q');
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY job_id $$, '1|dead', '2|dead', '3|ready');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '3');
-SELECT pg_temp.verdict('[debounce] a sweep passes the turn over several expired jobs');
+SELECT pg_temp.verdict('[debounce] a sweep of several expired jobs unblocks the next job of their key');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'u', serial_key => 'debounce=u', delay_s => 0, expires_s => 1);
@@ -141,7 +141,7 @@ SELECT alkstore.enqueue('q', '2', unique_key => 'u', serial_key => 'debounce=u',
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY job_id $$, '1|dead', '2|delayed');
 SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
-SELECT pg_temp.verdict('[debounce] an enqueue takes over the turn of an expired duplicate');
+SELECT pg_temp.verdict('[debounce] a new job takes the place of an expired duplicate in its key''s order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'u', serial_key => 'debounce=u', delay_s => 0, max_attempts => 1);

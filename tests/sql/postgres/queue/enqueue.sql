@@ -23,7 +23,7 @@ SELECT count(*) FROM alkstore.enqueue_batch('q', (SELECT '[ ' || string_agg(payl
 SELECT results_eq(
   $$ SELECT payload::text FROM alkstore.claim('q', 'w', 99) $$,
   $$ SELECT CASE WHEN payload ~ '^\s' THEN btrim(payload, E' \t\r\n') ELSE payload END FROM payloads $$,
-  '[payload] a batch keeps the bytes of each of its elements');
+  '[payload] a bulk enqueue keeps each payload byte for byte');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -31,14 +31,14 @@ SELECT is(
     '', ' ', 'nul', 'TRUE', '''a''', 'NaN', '-Infinity', '01', '+1', '1.', '.5', '0x1', '1e', '[1,]', '[1 2]', '{"a":1,}', '{a:1}', '{1:2}',
     '"a', 'a"', E'"\t"', E'"\u0001"', '"\x"', '"\u12"', '1 2', '[1', '// c', E'\ufeff1', E'\u00a01', E'\f1'),
   array_fill('AK002 invalid_payload: the'::text, ARRAY[30]),
-  '[payload] what is not JSON is refused');
+  '[payload] a payload that is not JSON is rejected');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.enqueue(''q'', %s)', 'NULL', 'NULL::json', '''null''')
   || pg_temp.lines('SELECT payload::text FROM alkstore.jobs'),
   ARRAY['AK002 invalid_payload: the', 'AK002 invalid_payload: the', '1', 'null'],
-  '[payload] NULL is refused, the JSON value null is not');
+  '[payload] NULL is rejected, the JSON value null is not');
 
 SELECT pg_temp.fresh();
 SET LOCAL bytea_output = 'escape';
@@ -46,7 +46,7 @@ SELECT is(
   pg_temp.answers('alkstore.enqueue(''q'', %L::bytea)', '1', '{}', '"a"')
   || pg_temp.answers('alkstore.enqueue_batch(''q'', %L::bytea)', '[1]'),
   array_fill('AK002 invalid_payload: the'::text, ARRAY[4]),
-  '[payload] a blob is refused, whatever is in it');
+  '[payload] a blob is rejected, whatever is in it');
 RESET bytea_output;
 
 SELECT pg_temp.fresh();
@@ -54,13 +54,13 @@ SELECT alkstore.enqueue('q', repeat('[', 1000) || repeat(']', 1000)), alkstore.e
 SELECT is(
   pg_temp.lines($$ SELECT left(payload::text, 6), octet_length(payload::text) FROM alkstore.claim('q', 'w', 2) $$),
   ARRAY['[[[[[[|2000', '{"a":{|6001'],
-  '[payload] 1000 levels are kept');
+  '[payload] a payload can be nested 1000 levels deep');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.enqueue(''q'', %s)', $$ repeat('[', 1000000) $$, $$ repeat('[', 100000) || repeat(']', 100000) $$),
   ARRAY['AK002 invalid_payload: the', 'AK002 invalid_payload: the'],
-  '[payload] what is too deep to read is refused');
+  '[payload] a payload that is nested too deeply to parse is rejected');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '{"b":1, "a":2}'::json), alkstore.enqueue('q', '{"b":1, "a":2}'::jsonb), alkstore.enqueue('q', 7);
@@ -68,14 +68,14 @@ SELECT alkstore.enqueue_batch('q', '[ 1.0]'::json), alkstore.enqueue_batch('q', 
 SELECT is(
   pg_temp.lines('SELECT payload::text FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['{"b":1, "a":2}', '{"a": 2, "b": 1}', '7', '1.0', '1.0'],
-  '[payload] a json, a jsonb and a number are taken as their text');
+  '[payload] json, jsonb and numeric payloads are stored as their text');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('count(*) FROM alkstore.enqueue_batch(''q'', %L)', NULL, '', '[1', '1', 'null', '{"a":[1]}', '[]', '[null]'),
   array_fill('AK002 invalid_payload: the'::text, ARRAY[3]) || array_fill('AK002 invalid_payload: payloads'::text, ARRAY[3])
   || ARRAY['0', '1'],
-  '[payload] a batch is one JSON array');
+  '[payload] a bulk enqueue requires a JSON array');
 
 -- [options]
 SELECT pg_temp.fresh();
@@ -83,7 +83,7 @@ SELECT alkstore.enqueue('q', '"a"');
 SELECT is(
   pg_temp.lines('SELECT * FROM alkstore.jobs'),
   ARRAY['1|q|pending|a|0|0|3|300|5|NULL|NULL|1000000000|1000000000|NULL|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL'],
-  '[options] the defaults');
+  '[options] omitted options get their defaults');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '"a"', NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL);
@@ -163,14 +163,14 @@ SELECT is(
   || pg_temp.lines('SELECT run_at, date_part(''microseconds'', run_at)::bigint % 1000000 FROM alkstore.jobs ORDER BY job_id')
   || pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w', 3) $$),
   ARRAY['1', '2', '3', '1000000000|0', '-1|0', '253402300799|0', '2', '1'],
-  '[options] run_at is cut to the second');
+  '[options] run_at is truncated to whole seconds');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.enqueue(''q'', ''1'', %s)', 'delay_s => 1.5', 'priority => 1.0', 'expires_s => ''x''',
     'max_attempts => 9223372036854775808', 'visibility_timeout_s => 1e3', 'backoff_base_s => true', 'dead_letter_retention_s => ''1.5'''),
   ARRAY['42883', '42883', '22P02', '42883', '42883', '42883', '22P02'],
-  '[options] what is no whole number is refused');
+  '[options] a numeric option that is not a whole number is rejected');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', delay_s => 60, run_at => '2033-05-18 03:33:20+00');
@@ -179,7 +179,7 @@ SELECT alkstore.enqueue('q', '3', run_at => '2033-05-18 03:33:20+00');
 SELECT is(
   pg_temp.lines('SELECT payload, run_at FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['1|1000000060', '2|1000000000', '3|2000000000'],
-  '[options] delay_s wins over run_at');
+  '[options] delay_s overrides run_at');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', delay_s => 60, expires_s => 10);
@@ -202,7 +202,7 @@ SELECT is(
   pg_temp.lines('SELECT * FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['1|q|pending|a|2|0|4|5|6|7|NULL|1000000000|1000000001|1000000003|NULL|NULL|NULL|NULL|NULL|0|delayed|NULL|NULL',
     '2|q|pending|b|2|0|4|5|6|7|NULL|1000000000|1000000001|1000000003|NULL|NULL|NULL|NULL|NULL|0|delayed|NULL|NULL'],
-  '[options] the options of a batch hold for each of its jobs');
+  '[options] the options of a bulk enqueue apply to each of its jobs');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -210,7 +210,7 @@ SELECT is(
     'expires_s => 0', 'max_attempts => 0', 'visibility_timeout_s => 0', 'backoff_base_s => -1', 'dead_letter_retention_s => -1'),
   ARRAY(SELECT 'AK003 invalid_option: ' || o FROM unnest('{delay_s,run_at,priority,expires_s,max_attempts,visibility_timeout_s,
     backoff_base_s,dead_letter_retention_s}'::text[]) o),
-  '[options] a batch refuses what enqueue refuses');
+  '[options] a bulk enqueue rejects the same arguments as enqueue');
 
 -- [stamps]
 SELECT pg_temp.fresh();
@@ -230,7 +230,7 @@ SELECT alkstore.claim('q', 'w');
 SELECT is(
   pg_temp.lines('SELECT created_at, run_at, expires_at FROM alkstore.jobs'),
   ARRAY['1000000000|1000000007|1000000011'],
-  '[stamps] instants are resolved at enqueue, with one clock read');
+  '[stamps] enqueue computes all timestamps from one reading of the clock');
 
 -- [refusals]
 SELECT pg_temp.fresh();
@@ -241,7 +241,7 @@ SELECT is(
     $$ enqueue_batch('q', '[1,2') $$, $$ enqueue_batch('q', '[1,2]', delay_s => -1) $$, $$ claim('', 'w') $$, $$ claim('q', '') $$]) call),
   ARRAY['AK001, untouched', 'AK001, untouched', 'AK002, untouched', 'AK003, untouched', 'AK002, untouched', 'AK003, untouched',
     'AK001, untouched', 'AK001, untouched'],
-  '[refusals] a refused call changes nothing');
+  '[refusals] a rejected call changes nothing');
 
 CREATE FUNCTION pg_temp.refusal(call text) RETURNS text
 LANGUAGE plpgsql
@@ -264,7 +264,7 @@ SELECT is(
     'AK002 invalid_payload: the payload is NULL / To pass the JSON value null, use the string ''null''.',
     'AK002 invalid_payload: the payload is not JSON / The input string ended unexpectedly.',
     'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647 / The value is -1.'],
-  '[refusals] a refusal has a code and says what is wrong');
+  '[refusals] a validation error has a code and says what is wrong');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -272,7 +272,7 @@ SELECT is(
     $$ ack('q', 1, 1) $$, $$ ack_batch('q', '{1}', '{1}') $$, $$ retry('q', 1, 1, 'e') $$, $$ release('q', 1, 1) $$,
     $$ fail('q', 1, 1) $$, $$ heartbeat('q', 1, 1) $$, $$ cancel('q', 1) $$, $$ get_job('q', 1) $$, $$ claim('q', 'w') $$),
   ARRAY['false', '0', 'false', 'false', 'false', 'false', 'false', NULL, NULL],
-  '[refusals] a call that no longer applies is no error');
+  '[refusals] a call on a missing job or an empty queue raises no error');
 
 -- [tx-enqueue]
 SELECT pg_temp.fresh();
@@ -285,7 +285,7 @@ SELECT is(
   pg_temp.lines('SELECT * FROM orders') || pg_temp.lines('SELECT job_id FROM alkstore.jobs')
   || pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w') $$),
   '{}'::text[],
-  '[tx-enqueue] rolled back to a savepoint, neither the job nor the caller''s row is there');
+  '[tx-enqueue] a rollback to a savepoint undoes both the enqueue and the caller''s own write');
 
 SELECT pg_temp.fresh();
 SAVEPOINT before_order;
@@ -296,14 +296,14 @@ SELECT is(
   pg_temp.lines('SELECT * FROM orders') || pg_temp.lines(format('SELECT payload FROM alkstore.get_job(''q'', %s)', :id))
   || pg_temp.lines($$ SELECT payload FROM alkstore.claim('q', 'w') $$),
   ARRAY['2', '2', '2'],
-  '[tx-enqueue] the transaction itself sees its job and its row');
+  '[tx-enqueue] a transaction sees its own uncommitted job and write');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.lines($$ SELECT alkstore.enqueue_batch('q', '["c", "a", "b"]') $$)
   || pg_temp.lines('SELECT job_id, payload FROM alkstore.jobs ORDER BY job_id'),
   ARRAY['1', '2', '3', '1|c', '2|a', '3|b'],
-  '[tx-enqueue] a batch gives one id for each payload, in input order');
+  '[tx-enqueue] a bulk enqueue returns one ID for each payload, in input order');
 
 SELECT * FROM finish();
 ROLLBACK;

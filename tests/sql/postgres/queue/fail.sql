@@ -11,19 +11,19 @@ SELECT is(
   pg_temp.effect($$ alkstore.fail(queue => 'q', job_id => 1, attempt => 1, error => 'no such user') $$)
     || pg_temp.lines($$ SELECT job_id, state, last_error, retry_error FROM alkstore.jobs ORDER BY job_id $$),
   '{"true, changed","1|dead|no such user|NULL",2|processing|NULL|NULL}',
-  '[fail] the job is dead at once, whatever attempts it has left, with the error given');
+  '[fail] fail dead-letters the job with the given error, even if it has attempts left');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]'); SELECT alkstore.claim('q', 'w', 3);
 SELECT alkstore.fail('q', 1, 1); SELECT alkstore.fail('q', 2, 1, NULL); SELECT alkstore.fail('q', 3, 1, '');
 SELECT is(pg_temp.lines($$ SELECT job_id, last_error FROM alkstore.jobs ORDER BY job_id $$), '{1|failed,2|failed,3|}',
-  '[fail] without an error last_error is failed, an empty error stays empty');
+  '[fail] last_error defaults to "failed", and an empty error stays empty');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'oops', 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.fail('q', 1, 2, 'gone');
 SELECT is(pg_temp.lines($$ SELECT retry_error, last_error FROM alkstore.jobs $$), '{oops|gone}',
-  '[fail] retry_error stays what retry was given');
+  '[fail] fail does not change retry_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]'); SELECT alkstore.claim('q', 'w', 3);
@@ -41,7 +41,7 @@ SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');
 -- PostgreSQL itself has no text with a NUL: there is nothing to cut, and the call does not begin.
 SELECT is(pg_temp.effect($$ alkstore.fail('q', 1, 1, 'a' || chr(0) || 'b') $$), '54000, untouched',
-  '[error-text] an error given to fail cannot bring in a NUL');
+  '[error-text] a NUL byte in an error given to fail is never stored');
 
 SELECT * FROM finish();
 ROLLBACK;

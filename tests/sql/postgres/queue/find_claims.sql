@@ -51,7 +51,7 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1, instance => 'i', request => 1) $$,
   '1|NULL', 'NULL|capacity');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.find_claims('q', 'i', 1) $$, '1');
-SELECT pg_temp.verdict('[find-claims] a batch that ended early is found without the jobs that did not fit');
+SELECT pg_temp.verdict('[find-claims] if a claim stopped early, find_claims omits the jobs that did not fit');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 6);
@@ -133,7 +133,7 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 1, instance => 'i', request => 9223372036854775807) $$,
   '2|NULL');
-SELECT pg_temp.verdict('[find-claims] a number that is not above the highest one stops with duplicate');
+SELECT pg_temp.verdict('[find-claims] a request number that is not above the highest one stops with duplicate');
 
 SELECT pg_temp.fresh();
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.find_claims('q', 'i', 1) $$);

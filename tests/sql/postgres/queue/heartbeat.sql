@@ -16,13 +16,13 @@ SELECT is(
   ARRAY['true, changed',
     '1|q|processing|{"a": 1}|7|1|5|60|9|77|w|1000000000|1000000000|1000001000|1000000010|1000000120|NULL|NULL|NULL|0|processing|NULL|NULL',
     '2|1000000310'],
-  '[heartbeat] the deadline is extend_s from now, not added, and nothing else changes');
+  '[heartbeat] a heartbeat sets the deadline to extend_s from now, and changes nothing else');
 SELECT alkstore.heartbeat('q', 1, 1);
 SELECT is(pg_temp.lines($$ SELECT claim_expires_at FROM alkstore.jobs WHERE job_id = 1 $$), '{1000000080}',
   '[heartbeat] without extend_s the deadline is the job''s visibility timeout from now');
 SELECT alkstore.heartbeat('q', 1, 1, 1);
 SELECT is(pg_temp.lines($$ SELECT claim_expires_at FROM alkstore.jobs WHERE job_id = 1 $$), '{1000000021}',
-  '[heartbeat] the deadline may come nearer');
+  '[heartbeat] a heartbeat can shorten the lease');
 SELECT alkstore.heartbeat('q', 1, 1, 2147483647);
 SELECT is(pg_temp.lines($$ SELECT claim_expires_at FROM alkstore.jobs WHERE job_id = 1 $$), '{3147483667}',
   '[heartbeat] extend_s may be 2147483647');
@@ -44,10 +44,10 @@ SELECT count(*) FROM alkstore.claim('q', 'w', 102);
 SELECT pg_temp.advance(11); SELECT alkstore.claim('q', 'v');
 SELECT pg_temp.advance(-1); SELECT alkstore.heartbeat('q', 102, 1);
 SELECT is(pg_temp.lines($$ SELECT ready, count(*), max(id) FROM alkstore._job GROUP BY 1 ORDER BY 1 $$), '{false|2|102,true|100|101}',
-  '[plans] a job that is held on to leaves the index that claims read');
+  '[plans] a heartbeat removes the job from the index of ready jobs');
 SELECT pg_temp.advance(1);
 SELECT is(pg_temp.lines($$ SELECT count(*), max(job_id) FROM alkstore.claim('q', 'v', 102) $$), '{100|101}',
-  '[heartbeat] a job that had become claimable before the clock stepped back is not any more');
+  '[heartbeat] after the clock steps back, a heartbeat protects a job that had already become claimable');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');

@@ -282,7 +282,7 @@ SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 2) $$, '0|0')
 SELECT pg_temp.expect(
   $$ SELECT (SELECT count(*) FROM alkstore.dead_jobs) AS dead, (SELECT count(*) FROM alkstore.job_history) AS records $$,
   '0|0');
-SELECT pg_temp.verdict('[history] a sweep gives the history the part of n that dead jobs leave');
+SELECT pg_temp.verdict('[history] dead jobs and history share a sweep''s n, and dead jobs come first');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_history('a', 1);

@@ -5,19 +5,19 @@ SELECT plan(15);
 \ir ../_effects.sql
 
 SELECT pg_temp.fresh();
-SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{"NULL"}', '[next-due] NULL where there is no job');
+SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{"NULL"}', '[next-due] next_due is NULL for a queue without jobs');
 
 SELECT alkstore.enqueue('q', '1', delay_s => 50); SELECT alkstore.enqueue('q', '2', delay_s => 30);
 SELECT alkstore.enqueue('q', '3', delay_s => 40, priority => 9); SELECT alkstore.enqueue('p', '4', delay_s => 10);
 SELECT is(pg_temp.lines($$ SELECT alkstore.next_due(queue => 'q'), alkstore.next_due('p') $$), '{1000000030|1000000010}',
-  '[next-due] the earliest run_at of the queue''s delayed jobs');
+  '[next-due] next_due is the earliest run_at of the queue''s delayed jobs');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', run_at => '2001-09-09 01:46:00+00');
 SELECT alkstore.enqueue('q', '2', delay_s => 30);
 SELECT alkstore.enqueue('p', '3', run_at => '0001-01-01 00:00:00+00');
 SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q') <= alkstore._now(), alkstore.next_due('p') <= alkstore._now() $$),
-  '{true|true}', '[next-due] not in the future when a job is ready');
+  '{true|true}', '[next-due] next_due is not in the future if a job is ready');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 60); SELECT alkstore.enqueue('q', '2', visibility_timeout_s => 40);
@@ -27,30 +27,30 @@ SELECT pg_temp.advance(40); SELECT pg_temp.lines($$ SELECT job_id FROM alkstore.
 SELECT pg_temp.advance(1);
 SELECT is(
   :'due'::text[] || :'early'::text[] || pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'v') $$),
-  '{1000000041,2}', '[next-due] a claimed job is due one second past its claim_expires_at, when a claim takes it');
+  '{1000000041,2}', '[next-due] a claimed job is due one second after its claim_expires_at, when it can be claimed again');
 SELECT alkstore.heartbeat('q', 1, 1, 10);
-SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{1000000052}', '[next-due] a heartbeat moves it');
+SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{1000000052}', '[next-due] a heartbeat changes next_due');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1); SELECT alkstore.claim('q', 'w');
 SELECT pg_temp.lines($$ SELECT alkstore.next_due('q') $$) AS due \gset
 SELECT pg_temp.advance(301); SELECT count(*) FROM alkstore.claim('q', 'w');
 SELECT is(:'due'::text[] || pg_temp.lines($$ SELECT state, alkstore.next_due('q') FROM alkstore.jobs $$),
-  '{1000000301,dead|NULL}', '[next-due] a claimed job without attempts left counts too: a claim then buries it');
+  '{1000000301,dead|NULL}', '[next-due] a claimed job without attempts left counts, because a claim must dead-letter it');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', delay_s => 30, expires_s => 29);
 SELECT pg_temp.lines($$ SELECT alkstore.next_due('q') $$) AS expires_before \gset
 SELECT alkstore.enqueue('q', '2', delay_s => 40, expires_s => 40);
 SELECT is(:'expires_before'::text[] || pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{"NULL",1000000040}',
-  '[next-due] a delayed job that expires before it is due does not count, one that expires then does');
+  '[next-due] a delayed job counts only if it has not expired by its run_at');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 60, visibility_timeout_s => 60, priority => 1); SELECT alkstore.claim('q', 'w');
 SELECT pg_temp.lines($$ SELECT alkstore.next_due('q') $$) AS expires_before \gset
 SELECT alkstore.enqueue('q', '2', expires_s => 61, visibility_timeout_s => 60); SELECT alkstore.claim('q', 'w');
 SELECT is(:'expires_before'::text[] || pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{"NULL",1000000061}',
-  '[next-due] a claimed job that expires before it lapses does not count, one that expires then does');
+  '[next-due] a claimed job counts only if it has not expired by the time that its claim lapses');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 10); SELECT alkstore.enqueue('q', '2', expires_s => 10, delay_s => 5);
@@ -74,7 +74,7 @@ SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', to_json(g), delay_s => 5 + g / 9)) FROM generate_series(1, 150) g;
 SELECT pg_temp.advance(50); SELECT alkstore.claim('q', 'w'); SELECT pg_temp.advance(-60);
 SELECT is(pg_temp.lines($$ SELECT alkstore.next_due('q'), (SELECT count(*) FROM alkstore.claim('q', 'w')) $$), '{1000000005|0}',
-  '[next-due] after the clock stepped back: when the clock is there again');
+  '[next-due] after the clock steps back, next_due is the run_at of a job that had already become due');
 
 -- Jobs of all kinds, against the definition, as time goes on and claims are made.
 SELECT pg_temp.fresh();
@@ -99,14 +99,15 @@ SELECT pg_temp.advance(30); SELECT pg_temp.agrees() AS a110 \gset
 SELECT count(*) FROM alkstore.claim('q', 'w', 200); SELECT pg_temp.agrees() AS a110_claimed \gset
 SELECT pg_temp.advance(100); SELECT count(*) FROM alkstore.claim('q', 'w', 200);
 SELECT is(ARRAY[:'a0', :'a20', :'a21', :'a30', :'a80', :'a110', :'a110_claimed', pg_temp.agrees()],
-  '{agree,agree,agree,agree,agree,agree,agree,agree}', '[next-due] two hundred jobs of all kinds, against the definition');
+  '{agree,agree,agree,agree,agree,agree,agree,agree}',
+  '[next-due] next_due agrees with a reference query for 200 jobs in various conditions');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1');
 SELECT is(
   pg_temp.lines($$
     SELECT alkstore.next_due(NULL), alkstore.next_due(''), alkstore.next_due(repeat('x', 256)), alkstore.next_due('__alkstore_q') $$),
-  '{NULL|NULL|NULL|NULL}', '[next-due] a name that cannot exist has none, and is not refused');
+  '{NULL|NULL|NULL|NULL}', '[next-due] an invalid queue name has no next_due and raises no error');
 SELECT is(pg_temp.effect($$ alkstore.next_due('q') IS NOT NULL $$), 'true, untouched', '[next-due] a read writes nothing');
 
 SELECT * FROM finish();

@@ -16,7 +16,7 @@ SELECT is(
     pg_temp.effect($$ array_agg(payload #>> '{}' ORDER BY job_id) FROM alkstore.claim('q', 'w', 9) $$)]
   || pg_temp.lines($$ SELECT job_id, state FROM alkstore.jobs ORDER BY job_id $$),
   '{"true, changed","0, untouched","true, changed","{held}, changed",1|dead,2|processing,3|pending,4|pending}',
-  '[pause] claims of a paused queue hand out nothing and change nothing, until it is resumed');
+  '[pause] claims on a paused queue return nothing and change nothing until it is resumed');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3,4,5,6]'); SELECT alkstore.claim('q', 'w', 5);
@@ -39,11 +39,12 @@ SELECT is(
   || pg_temp.lines($$ SELECT job_id, state FROM alkstore.jobs ORDER BY job_id $$),
   '{"true, changed","true, changed","true, changed","true, changed","true, changed","true, changed","7, changed","true, changed",
     "1, changed","8, changed",1|processing,3|pending,4|pending,5|dead,7|dead,8|pending}',
-  '[pause] all else goes on');
+  '[pause] enqueues, heartbeats, settling, cancels, sweeps and schedules still work on a paused queue');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.enqueue('Q', '2'); SELECT alkstore.pause('q');
-SELECT is(pg_temp.lines($$ SELECT job_id FROM alkstore.claim('Q', 'w') $$), '{2}', '[pause] another queue''s claims go on');
+SELECT is(pg_temp.lines($$ SELECT job_id FROM alkstore.claim('Q', 'w') $$), '{2}',
+  '[pause] a pause does not affect claims on another queue');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -54,7 +55,7 @@ SELECT is(
     pg_temp.effect($$ alkstore.resume('q') $$),
     pg_temp.effect($$ alkstore.resume('q') $$)],
   '{"false, untouched","true, changed","false, untouched","true, changed","false, untouched"}',
-  '[pause] once, and resume once, also of a queue that nothing has used');
+  '[pause] pause and resume return true only if they change the state, even for an unused queue');
 
 SAVEPOINT before;
 SELECT alkstore.pause('q') AS first \gset
@@ -64,14 +65,15 @@ SAVEPOINT before;
 SELECT alkstore.resume('q') AS third \gset
 ROLLBACK TO before;
 SELECT is(
-  ARRAY[:'first', :'second', :'third', alkstore.resume('q')::text], '{t,t,t,true}', '[pause] both belong to the transaction');
+  ARRAY[:'first', :'second', :'third', alkstore.resume('q')::text], '{t,t,t,true}',
+  '[pause] pause and resume are part of the caller''s transaction');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.outbox_enqueue('o', '1');
 SELECT is(
   pg_temp.lines($$ SELECT queue, alkstore.pause(queue) FROM alkstore.jobs $$)
   || pg_temp.lines($$ SELECT count(*) FROM alkstore.outbox_claim('o', 'w') $$),
-  '{__alkstore_outbox_o|true,0}', '[pause] an outbox, by the queue that the views show');
+  '{__alkstore_outbox_o|true,0}', '[pause] an outbox is paused by its reserved queue name');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1', delay_s => 5); SELECT alkstore.enqueue('q', '2'); SELECT alkstore.enqueue('q', '3', delay_s => 7);
@@ -80,14 +82,14 @@ SELECT pg_temp.lines($$ SELECT alkstore.next_due('q'), alkstore.next_due('p') $$
 SELECT alkstore.resume('q');
 SELECT is(
   :'paused'::text[] || pg_temp.lines($$ SELECT alkstore.next_due('q') $$), '{NULL|1000000005,1000000000}',
-  '[next-due] NULL while the queue is paused');
+  '[next-due] next_due is NULL while the queue is paused');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1'); SELECT alkstore.enqueue('q', '2'); SELECT alkstore.pause('q'); SELECT alkstore.pause('r');
 SELECT is(
   pg_temp.lines($$ SELECT queue, ready, dead, oldest_ready_at, paused FROM alkstore.queue_stats ORDER BY queue COLLATE "C" $$),
   '{p|1|0|1000000000|false,q|1|0|1000000000|true,r|0|0|NULL|true}',
-  '[queue-stats] a paused queue is told, even if it holds nothing');
+  '[queue-stats] a paused queue is listed even if it has no jobs');
 
 SELECT is(
   ARRAY[
@@ -96,8 +98,8 @@ SELECT is(
     pg_temp.effect($$ alkstore.resume('') $$),
     pg_temp.effect($$ alkstore.resume(repeat('é', 128)) $$)],
   '{"AK001, untouched","AK001, untouched","AK001, untouched","AK001, untouched"}',
-  '[name] pause, resume: a queue name that cannot exist is AK001');
-SELECT is(pg_temp.effect($$ alkstore.resume('free') $$), 'false, untouched', '[idle] a refused resume writes nothing');
+  '[name] pause, resume: an invalid queue name is AK001');
+SELECT is(pg_temp.effect($$ alkstore.resume('free') $$), 'false, untouched', '[idle] resuming a queue that is not paused writes nothing');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -16,7 +16,7 @@ SELECT is(
   ARRAY['true, changed',
     '1|q|pending|{"a": 1}|7|1|5|60|9|77|NULL|1000000000|1000000000|1000001000|NULL|NULL|NULL|NULL|NULL|1|ready|NULL|NULL',
     '2|processing|0'],
-  '[release] the job is pending again with its old run_at, its claim cleared, the claim counted in attempts and in released');
+  '[release] release makes the job pending with its old run_at, and counts the claim in both attempts and released');
 SELECT is(pg_temp.lines($$ SELECT job_id, attempt, run_at FROM alkstore.claim('q', 'v') $$), '{1|2|1000000000}',
   '[release] the job can be claimed at once, as the next attempt');
 
@@ -26,31 +26,31 @@ SELECT alkstore.claim('q', 'w'); SELECT alkstore.release('q', 1, 1);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.release('q', 1, 2);
 SELECT alkstore.claim('q', 'w');
 SELECT is(pg_temp.lines($$ SELECT state, attempts, released FROM alkstore.jobs $$), '{processing|3|2}',
-  '[release] released claims are not counted, however many');
+  '[release] released claims never count toward max_attempts');
 SELECT pg_temp.advance(301);
 SELECT is(
   pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w') $$)
     || pg_temp.lines($$ SELECT state, attempts, released, last_error FROM alkstore.jobs $$),
-  '{"dead|3|2|max attempts exceeded"}', '[release] a claim that lapses is counted as ever');
+  '{"dead|3|2|max attempts exceeded"}', '[release] a claim that lapses after a release still counts toward max_attempts');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.release('q', 1, 1);
 SELECT alkstore.claim('q', 'w'); SELECT pg_temp.advance(301);
 SELECT is(pg_temp.lines($$ SELECT job_id, attempt FROM alkstore.claim('q', 'w') $$), '{1|3}',
-  '[release] a job with a released and a lapsed claim has the attempt left that the released one did not use');
+  '[release] of a released and a lapsed claim, only the lapsed one uses an attempt');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'oops', 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.release('q', 1, 2);
 SELECT is(pg_temp.lines($$ SELECT state, retry_error FROM alkstore.jobs $$), '{pending|oops}',
-  '[release] retry_error stays');
+  '[release] release does not change retry_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');
 SELECT pg_temp.advance(-10); SELECT alkstore.release('q', 1, 1);
 SELECT is(pg_temp.lines($$ SELECT job_id, run_at FROM alkstore.claim('q', 'w') $$), '{1|1000000000}',
-  '[release] also after the clock was put back the job is ready at once');
+  '[release] a released job is ready immediately, even after the clock moved back');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -16,7 +16,7 @@ SELECT is(
   ARRAY['true, changed',
     '1|q|pending|{"a": 1}|7|1|5|60|9|77|NULL|1000000000|1000000050|1000001000|NULL|NULL|oops|NULL|NULL|0|delayed|NULL|NULL',
     '2|processing'],
-  '[retry] the job is pending again after delay_s, its claim cleared, its attempt counted');
+  '[retry] retry makes the job pending with a delay of delay_s, clears its claim and counts the attempt');
 SELECT alkstore.cancel('q', 2);
 SELECT pg_temp.advance(29);
 SELECT is(pg_temp.lines($$ SELECT job_id FROM alkstore.claim('q', 'w') $$), '{}',
@@ -56,7 +56,7 @@ SELECT alkstore.retry('q', 1, 1, 'boom', 30);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.jobs $$),
   '{1|q|dead|1|0|1|1|300|5|NULL|w|1000000000|1000000000|NULL|1000000000|1000000300|boom|boom|1000000010|0|dead|NULL|NULL}',
-  '[retry] without attempts left the job is dead, with the error given');
+  '[retry] a retry without attempts left dead-letters the job with the given error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2); SELECT alkstore.claim('q', 'w');
@@ -81,32 +81,32 @@ SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'first', 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 2, NULL, 0);
 SELECT alkstore.claim('q', 'w');
 SELECT is(pg_temp.lines($$ SELECT state, retry_error FROM alkstore.jobs $$), '{processing|first}',
-  '[error-text] retry without an error keeps the one before');
+  '[error-text] a retry without an error keeps the previous retry_error');
 SELECT alkstore.retry('q', 1, 3, 'second', 0);
 SELECT is(pg_temp.lines($$ SELECT state, retry_error FROM alkstore.jobs $$), '{pending|second}',
-  '[error-text] retry_error is the last one given');
+  '[error-text] retry_error is the latest error given to retry');
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 4, '', 0);
 SELECT is(pg_temp.lines($$ SELECT state, retry_error, retry_error IS NULL FROM alkstore.jobs $$), '{pending||false}',
-  '[error-text] an empty error given to retry counts');
+  '[error-text] an empty error given to retry replaces the previous retry_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'first', 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 2, NULL);
 SELECT is(pg_temp.lines($$ SELECT retry_error, last_error FROM alkstore.jobs $$), '{"first|max attempts exceeded"}',
-  '[error-text] a retry that dies without an error keeps the retry_error before');
+  '[error-text] retrying the last attempt without an error keeps the previous retry_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 2);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'first', 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 2, 'second');
 SELECT is(pg_temp.lines($$ SELECT retry_error, last_error FROM alkstore.jobs $$), '{second|second}',
-  '[error-text] a retry that dies with an error sets both errors');
+  '[error-text] retrying the last attempt with an error sets retry_error and last_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, '');
 SELECT is(pg_temp.lines($$ SELECT retry_error, last_error FROM alkstore.jobs $$), '{|}',
-  '[error-text] a retry that dies with an empty error sets both errors');
+  '[error-text] retrying the last attempt with an empty error sets retry_error and last_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]', max_attempts => 2);
@@ -129,7 +129,7 @@ SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');
 -- PostgreSQL itself has no text with a NUL: there is nothing to cut, and the call does not begin.
 SELECT is(pg_temp.effect($$ alkstore.retry('q', 1, 1, 'a' || chr(0) || 'b') $$), '54000, untouched',
-  '[error-text] an error given to retry cannot bring in a NUL');
+  '[error-text] a NUL byte in an error given to retry is never stored');
 
 -- [backoff]. The payload of each job is the number of the attempt that it is in.
 SELECT pg_temp.fresh();
@@ -160,7 +160,7 @@ UPDATE alkstore._job SET attempts = 3, max_attempts = 4;
 SELECT count(alkstore.retry('q', j.job_id, 3, NULL)) FROM alkstore.jobs j;
 SELECT is(
   pg_temp.lines($$ SELECT DISTINCT extract(epoch FROM run_at)::bigint - 1000000000 FROM alkstore.jobs ORDER BY 1 $$),
-  '{10,11,12,13,14,15,16,17,18,19,20}', '[backoff] every whole second of the range is drawn, both ends included');
+  '{10,11,12,13,14,15,16,17,18,19,20}', '[backoff] the random delay can be any whole second of its range, including both ends');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', '1', backoff_base_s => 2147483647)) FROM generate_series(1, 2000);
@@ -170,7 +170,7 @@ SELECT is(
   pg_temp.lines($$
     SELECT min(delay) BETWEEN 1800 AND 1850, max(delay) BETWEEN 3550 AND 3600, avg(delay) BETWEEN 2600 AND 2800
     FROM (SELECT extract(epoch FROM run_at)::bigint - 1000000000 AS delay FROM alkstore.jobs) d $$),
-  '{true|true|true}', '[backoff] an hour at most, spread evenly over its second half');
+  '{true|true|true}', '[backoff] at the one-hour cap, delays are spread evenly between 30 and 60 minutes');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', backoff_base_s => 1000); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1);
@@ -192,7 +192,7 @@ SELECT alkstore.claim('q', 'w'); SELECT alkstore.release('q', 1, 2);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 3, NULL);
 SELECT is(
   pg_temp.lines($$ SELECT attempts, extract(epoch FROM run_at)::bigint - 1000000000 BETWEEN 3 AND 5 FROM alkstore.jobs $$),
-  '{3|true}', '[backoff] released claims do not count');
+  '{3|true}', '[backoff] released claims do not lengthen the backoff');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w');

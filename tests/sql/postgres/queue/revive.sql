@@ -14,19 +14,19 @@ SELECT is(pg_temp.effect($$ alkstore.revive(queue => 'q', job_id => 1) $$), 'tru
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.jobs $$),
   ARRAY['1|q|pending|{"b":1, "a":[1.0,1e2]}|7|2|2|60|8|90|NULL|1000000000|1000000020|NULL|NULL|NULL|second|NULL|NULL|2|ready|NULL|NULL'],
-  '[revive] it is itself, pending and ready now, without expiry; its last error can be read as its retry error');
+  '[revive] a revived job keeps its ID, is ready now without an expiry, and has its last error as retry_error');
 SELECT is(
   pg_temp.lines($$ SELECT job_id, attempt, payload, alone FROM alkstore.claim('q', 'w') $$),
-  ARRAY['1|3|{"b":1, "a":[1.0,1e2]}|false'], '[revive] its next attempt has a number that no claim had');
+  ARRAY['1|3|{"b":1, "a":[1.0,1e2]}|false'], '[revive] a revived job does not reuse an attempt number');
 SELECT is(
   ARRAY[
     pg_temp.effect($$ alkstore.retry('q', 1, 3, 'third') $$),
     pg_temp.lines($$ SELECT state, run_at BETWEEN to_timestamp(1000000024) AND to_timestamp(1000000028) FROM alkstore.jobs $$)::text],
-  '{"true, changed","{pending|true}"}', '[revive] all its attempts are left, and backoffs begin anew');
+  '{"true, changed","{pending|true}"}', '[revive] a revived job has all its attempts again, and its backoff restarts');
 SELECT pg_temp.advance(8); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 4);
 SELECT is(
   pg_temp.lines($$ SELECT attempts, retry_error, last_error, died_at FROM alkstore.dead_jobs $$),
-  '{"4|third|max attempts exceeded|1000000028"}', '[revive] its second death is kept like its first');
+  '{"4|third|max attempts exceeded|1000000028"}', '[revive] a revived job that dies again gets a new last_error and died_at');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1'); SELECT alkstore.claim('q', 'w'); SELECT pg_temp.advance(301);
@@ -35,7 +35,7 @@ SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 3, NULL, 0);
 SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 4, NULL, 0);
 SELECT is(
   pg_temp.lines($$ SELECT attempt, alone FROM alkstore.claim('q', 'w') $$), '{5|false}',
-  '[revive] claims that lapsed before its death do not count for alone');
+  '[revive] lapses before a revive do not make the job run alone');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2]'); SELECT alkstore.claim('q', 'w'); SELECT alkstore.fail('q', 1, 1);
@@ -46,10 +46,10 @@ SELECT is(
     pg_temp.effect($$ alkstore.revive('q', 99) $$),
     pg_temp.effect($$ alkstore.revive('q', NULL) $$)],
   '{"false, untouched","false, untouched","false, untouched","false, untouched"}',
-  '[revive] another queue''s, a live, an unknown and a NULL job_id are refused');
+  '[revive] revive returns false for a job_id that is in another queue, live, unknown or NULL');
 SELECT is(
   ARRAY[pg_temp.effect($$ alkstore.revive('q', 1) $$), pg_temp.effect($$ alkstore.revive('q', 1) $$)],
-  '{"true, changed","false, untouched"}', '[revive] once');
+  '{"true, changed","false, untouched"}', '[revive] a second revive of the same job returns false');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3]'); SELECT alkstore.fail('q', job_id, 1, 'timeout ' || job_id) FROM alkstore.claim('q', 'w', 3);
@@ -57,7 +57,8 @@ SELECT alkstore.outbox_enqueue('o', '4'); SELECT alkstore.fail(queue, job_id, 1,
 SELECT alkstore.revive(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE 'timeout%' AND job_id <> 2;
 SELECT is(
   pg_temp.lines($$ SELECT job_id, queue, condition FROM alkstore.jobs ORDER BY job_id $$),
-  '{1|q|ready,2|q|dead,3|q|ready,4|__alkstore_outbox_o|ready}', '[revive] a query on dead_jobs chooses which, an outbox''s too');
+  '{1|q|ready,2|q|dead,3|q|ready,4|__alkstore_outbox_o|ready}',
+  '[revive] a query on dead_jobs can select the jobs to revive, including outbox messages');
 
 SELECT is(
   ARRAY[
@@ -66,8 +67,8 @@ SELECT is(
     pg_temp.effect($$ alkstore.revive(repeat('é', 128), 1) $$),
     pg_temp.effect($$ alkstore.revive('__alkstore_q', 1) $$)],
   '{"AK001, untouched","AK001, untouched","AK001, untouched","false, untouched"}',
-  '[name] revive: a queue name that cannot exist is AK001');
-SELECT is(pg_temp.effect($$ alkstore.revive('q', 99) $$), 'false, untouched', '[idle] a refused revive writes nothing');
+  '[name] revive: an invalid queue name is AK001');
+SELECT is(pg_temp.effect($$ alkstore.revive('q', 99) $$), 'false, untouched', '[idle] a revive that returns false writes nothing');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -88,7 +88,7 @@ SELECT alkstore.set_limit('q', concurrency => 1);
 ROLLBACK TO before;
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.limits ORDER BY queue $$);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q', 'w', 9) $$, '3');
-SELECT pg_temp.verdict('[limit] set_limit belongs to the transaction');
+SELECT pg_temp.verdict('[limit] set_limit is part of the caller''s transaction');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q', concurrency => 1, rate => 1);

@@ -303,7 +303,7 @@ SELECT alkstore.claim('q', 'w', 9);
 SELECT pg_temp.expect_effect(
   $$ count(*) FROM alkstore.settle_batch('q', '{1,2,3,4,5}', '{2,2,2,2,2}', '{ack,retry,fail,release,heartbeat}') $$,
   '5, untouched');
-SELECT pg_temp.verdict('[idle] a batch of rejected outcomes writes nothing');
+SELECT pg_temp.verdict('[idle] settle_batch writes nothing if it rejects every outcome');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1');

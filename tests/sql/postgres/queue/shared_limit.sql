@@ -150,7 +150,7 @@ SELECT pg_temp.expect($$ SELECT count(*) FILTER (WHERE limited) FROM alkstore.cl
 SELECT pg_temp.expect($$ SELECT count(job_id), min(stopped_by) FROM alkstore.claim_with_capacity('q/tenant=a', 'w', 9, 9) $$, '0|limit');
 SELECT alkstore.set_limit('q/tenant=', concurrency => 9);
 SELECT pg_temp.expect($$ SELECT count(job_id), min(stopped_by) FROM alkstore.claim_with_capacity('q/tenant=a', 'w', 9, 9) $$, '2|shared_limit');
-SELECT pg_temp.verdict('[shared-limit] a raised limit of the prefix applies to the next claim');
+SELECT pg_temp.verdict('[shared-limit] a raised default limit for tenants applies to the next claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_shared_limit('q', concurrency => 4);

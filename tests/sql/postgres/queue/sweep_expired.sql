@@ -9,7 +9,7 @@ SELECT alkstore.enqueue('q', '1', expires_s => 100); SELECT alkstore.enqueue('q'
 SELECT alkstore.enqueue('q', '3', expires_s => 101); SELECT alkstore.enqueue('q', '4');
 SELECT alkstore.claim('q', 'w'); SELECT pg_temp.advance(100);
 SELECT is(pg_temp.effect($$ alkstore.sweep_expired('q') $$), '(0,0), untouched',
-  '[sweep] at its very expires_at a job is not swept');
+  '[sweep] a job is not swept in the second of its expires_at');
 SELECT pg_temp.advance(1);
 SELECT is(
   pg_temp.lines($$ SELECT * FROM alkstore.sweep_expired(queue => 'q') $$)
@@ -19,12 +19,12 @@ SELECT is(
     '2|q|dead|2|0|0|3|300|5|NULL|NULL|1000000000|1000000000|1000000100|NULL|NULL|NULL|expired|1000000101|0|dead|NULL|NULL',
     '3|q|pending|3|0|0|3|300|5|NULL|NULL|1000000000|1000000000|1000000101|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL',
     '4|q|pending|4|0|0|3|300|5|NULL|NULL|1000000000|1000000000|NULL|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL'],
-  '[sweep] every job past expires_at, pending and processing, is dead');
+  '[sweep] a sweep dead-letters every pending or processing job past its expires_at');
 SELECT is(
   ARRAY[
     pg_temp.effect($$ alkstore.ack('q', 1, 1) $$),
     pg_temp.effect($$ alkstore.heartbeat('q', 1, 1) $$)],
-  '{"false, untouched","false, untouched"}', '[sweep] a holder loses a job that is swept');
+  '{"false, untouched","false, untouched"}', '[sweep] a worker loses its claim on a job that is swept');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', delay_s => 1000, expires_s => 10); SELECT alkstore.enqueue('q', '2', expires_s => 10, max_attempts => 1);
@@ -34,13 +34,13 @@ SELECT is(
   pg_temp.effect($$ alkstore.sweep_expired('q') $$)
     || pg_temp.lines($$ SELECT job_id, state, last_error FROM alkstore.jobs ORDER BY job_id $$),
   '{"(2,0), changed",1|dead|expired,2|dead|expired,3|processing|NULL}',
-  '[sweep] so are a delayed and a lapsed job past expires_at; a lapsed one without expires_at stays');
+  '[sweep] delayed and lapsed jobs past expires_at are swept, but a lapsed job without expires_at is not');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 10); SELECT alkstore.claim('q', 'w'); SELECT alkstore.retry('q', 1, 1, 'oops', 5);
 SELECT pg_temp.advance(11); SELECT alkstore.sweep_expired('q');
 SELECT is(pg_temp.lines($$ SELECT retry_error, last_error FROM alkstore.jobs $$), '{oops|expired}',
-  '[sweep] retry_error stays beside expired');
+  '[sweep] a swept job keeps its retry_error, and its last_error is "expired"');
 
 -- Dead at 1000000000: kept for ever, 0, 10 and 2147483647 seconds.
 SELECT pg_temp.fresh();
@@ -58,7 +58,7 @@ SELECT is(
   ARRAY[:'at_once', :'after_1', :'after_10', :'after_11', pg_temp.effect($$ alkstore.sweep_expired('q') $$)]
     || pg_temp.lines($$ SELECT job_id FROM alkstore.jobs ORDER BY job_id $$),
   '{"(0,0), untouched","(0,1), changed","(0,0), untouched","(0,1), changed","(0,0), untouched",1,4}',
-  '[sweep] dead jobs are deleted when their retention has passed, never without one');
+  '[sweep] dead jobs are deleted after their retention period, and kept if they have none');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2]', dead_letter_retention_s => 10); SELECT alkstore.claim('q', 'w', 2);
@@ -69,7 +69,7 @@ SELECT is(
   pg_temp.effect($$ alkstore.sweep_expired('q') $$)
     || pg_temp.lines($$ SELECT job_id, state FROM alkstore.jobs ORDER BY job_id $$),
   '{"(3,2), changed",3|dead,4|dead,5|dead}',
-  '[sweep] the counts are of both kinds, and what a sweep buries it does not delete');
+  '[sweep] a sweep counts expired and pruned jobs, and does not prune the jobs that it has just dead-lettered');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1', expires_s => 10); SELECT alkstore.enqueue('p', '2', dead_letter_retention_s => 0, priority => 1);
@@ -109,11 +109,11 @@ SELECT is(
   pg_temp.lines($$ SELECT job_id, state FROM alkstore.jobs ORDER BY job_id $$)
     || pg_temp.lines($$ SELECT count(*) FROM pg_trigger WHERE tgrelid IN ('alkstore._job'::regclass, 'alkstore._dead_job'::regclass) $$),
   '{1|dead,2|processing,3|pending,4|pending,0}',
-  '[no-ambient] nothing is buried or deleted until a sweep or a claim of its queue asks');
+  '[no-ambient] no job is dead-lettered or deleted until a sweep or a claim runs on its queue');
 
 SELECT pg_temp.fresh();
 SELECT is(pg_temp.effect($$ alkstore.sweep_expired('__alkstore_q') $$), 'AK001, untouched',
-  '[name] sweep_expired: a reserved queue is refused');
+  '[name] sweep_expired: a reserved queue is rejected');
 SELECT is(
   ARRAY[
     pg_temp.effect($$ alkstore.sweep_expired(NULL) $$),
@@ -121,7 +121,7 @@ SELECT is(
     pg_temp.effect($$ alkstore.sweep_expired(repeat('é', 128)) $$),
     pg_temp.effect($$ alkstore.sweep_expired(repeat('é', 127) || 'e') $$)],
   '{"AK001, untouched","AK001, untouched","AK001, untouched","(0,0), untouched"}',
-  '[refusals] sweep_expired: a queue name that cannot exist is AK001');
+  '[refusals] sweep_expired: an invalid queue name is AK001');
 
 SELECT alkstore.enqueue('q', '1', expires_s => 10); SELECT pg_temp.advance(11);
 SELECT is(

@@ -21,7 +21,7 @@ SELECT is(
     SELECT c.step, string_agg((c.payload = s.payload)::text, ' ' ORDER BY s.id) FROM came c JOIN sent s USING (id)
     GROUP BY c.step ORDER BY c.step $$),
   '{claimed|true true true,claimed again|true true true,dead|true true true,enqueued|true true true}',
-  '[payload] a long one comes back as it went in, whatever becomes of its job');
+  '[payload] a large payload is returned unchanged in every state of its job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '"' || repeat('0', 10000) || '"', dead_letter_retention_s => 10) FROM generate_series(1, 5);
@@ -32,7 +32,7 @@ SELECT pg_temp.advance(11);
 SELECT alkstore.sweep_expired('q');
 SELECT is(
   pg_temp.lines($$ SELECT job_id, length(payload::text) FROM alkstore.jobs $$), '{5|10002}',
-  '[payload] nothing is left of a long one when its job is acked, cancelled or pruned');
+  '[payload] a large payload is deleted when its job is acked, cancelled or pruned');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3,4,5,6,7]'); SELECT alkstore.claim('q', 'w', 6);
@@ -42,7 +42,7 @@ SELECT is(
   pg_temp.lines($$
     SELECT job_id, condition, num_nonnulls(worker_id, claimed_at, claim_expires_at) FROM alkstore.jobs ORDER BY job_id $$),
   '{1|processing|3,2|lapsed|3,3|ready|0,4|ready|0,5|dead|3,6|lapsed|3,7|ready|0}',
-  '[claim-stamps] a job has a worker, a start and a deadline, or none of them, whatever becomes of it');
+  '[claim-stamps] in every state, a job''s worker, claim time and deadline are either all set or all NULL');
 
 SELECT * FROM finish();
 ROLLBACK;

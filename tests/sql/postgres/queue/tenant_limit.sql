@@ -74,7 +74,7 @@ SELECT alkstore.set_limit('q/tenant=', concurrency => 2);
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', NULL) $$, '0|0');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '1');
 SELECT pg_temp.expect($$ SELECT queue, concurrency FROM alkstore.limits ORDER BY queue $$, 'q/tenant=|2', 'q/tenant=a|1');
-SELECT pg_temp.verdict('[tenant-limit] own limits that equal the prefix''s survive a change of the prefix and a sweep');
+SELECT pg_temp.verdict('[tenant-limit] a tenant''s own limits survive a change of the default and a sweep, even if they equaled the default');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=a', '1') FROM generate_series(1, 5);
@@ -113,7 +113,7 @@ SELECT pg_temp.expect($$ SELECT alkstore.set_limit('q/tenant=') $$, 'true');
 SELECT pg_temp.expect($$ SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage WHERE queue <> 'q/tenant=' ORDER BY queue $$);
 SELECT pg_temp.expect($$ SELECT count(*) FILTER (WHERE NOT limited) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2');
 SELECT pg_temp.expect($$ SELECT count(job_id) FROM alkstore.claim_with_capacity('q/tenant=b', 'w', 9, 0) $$, '2');
-SELECT pg_temp.verdict('[tenant-limit] removing the prefix''s limits frees its tenants');
+SELECT pg_temp.verdict('[tenant-limit] removing the default limits for tenants removes their inherited limits');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q/tenant=', concurrency => 1);
@@ -134,7 +134,7 @@ SELECT alkstore.resume('q');
 SELECT pg_temp.advance(10);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 1) $$, '1');
 SELECT pg_temp.expect($$ SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage WHERE queue <> 'q/tenant=' ORDER BY queue $$, 'q/tenant=a|1|NULL');
-SELECT pg_temp.verdict('[tenant-limit] a claim that could find no job copies nothing');
+SELECT pg_temp.verdict('[tenant-limit] a claim that could find no job does not copy the default limits to the tenant');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_dead_notice('q', notice_queue => 'q/tenant=a');
@@ -164,7 +164,7 @@ SELECT pg_temp.expect($$ SELECT queue, slots_in_use, held_by FROM alkstore.limit
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '0');
 SELECT alkstore.enqueue('q/tenant=b', '1') FROM generate_series(1, 2);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=b', 'w', 9) $$, '1');
-SELECT pg_temp.verdict('[tenant-limit] a sweep keeps the copies that hold a claim');
+SELECT pg_temp.verdict('[tenant-limit] a sweep keeps a tenant''s copy of the default limits while a slot is in use');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q/tenant=', rate => 1, per_s => 10);
@@ -178,7 +178,7 @@ SELECT pg_temp.advance(1);
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', NULL) $$, '0|0');
 SELECT pg_temp.expect($$ SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage WHERE queue <> 'q/tenant=' ORDER BY queue $$);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '1');
-SELECT pg_temp.verdict('[tenant-limit] a sweep keeps the copies that delay a job');
+SELECT pg_temp.verdict('[tenant-limit] a sweep keeps a tenant''s copy of the default limits while its rate delays a job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q/tenant=', rate => 1);
@@ -187,7 +187,7 @@ SELECT count(*) FROM generate_series(1, 502) i, alkstore.claim('q/tenant=' || i,
 SELECT pg_temp.advance(1);
 SELECT alkstore.sweep_expired('q');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.limit_usage WHERE queue <> 'q/tenant=' $$, '2');
-SELECT pg_temp.verdict('[tenant-limit] one sweep deletes at most 500 copies');
+SELECT pg_temp.verdict('[tenant-limit] one sweep deletes at most 500 inherited limits');
 
 SELECT * FROM finish();
 ROLLBACK;

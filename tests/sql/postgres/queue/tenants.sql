@@ -76,7 +76,7 @@ SELECT alkstore.settle_batch('q/tenant=a', '{2}', '{1}', '{ack}');
 SELECT pg_temp.advance(301);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.claim('q/tenant=a', 'w', 1) $$, '1');
 SELECT pg_temp.expect($$ SELECT job_id, outcome FROM alkstore.job_history ORDER BY job_id $$, '1|done', '2|done', '3|lapsed');
-SELECT pg_temp.verdict('[tenant] batched acks and lapses are recorded in the inherited history');
+SELECT pg_temp.verdict('[tenant] bulk acks and lapses are recorded in the inherited history');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_dead_notice('q', notice_queue => 'n');
@@ -122,7 +122,7 @@ SELECT pg_temp.advance(6);
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 1) $$, '1|0');
 SELECT pg_temp.expect($$ SELECT queue FROM alkstore.dead_jobs ORDER BY queue $$, 'q/tenant=b', 'q/tenant=c');
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.sweep_expired('q', 4) $$, '3|0');
-SELECT pg_temp.verdict('[tenant] a batch resumes at the last tenant, and wraps around to the earlier ones');
+SELECT pg_temp.verdict('[tenant] a sweep with n resumes at the last tenant, and wraps around to the earlier ones');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=a', '1', expires_s => 9, dead_letter_retention_s => 99);

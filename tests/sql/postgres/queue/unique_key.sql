@@ -11,10 +11,11 @@ SELECT is(
     pg_temp.effect($$ alkstore.enqueue('q', '2', unique_key => 'k', priority => 2) $$)]
   || pg_temp.lines($$ SELECT job_id, payload, priority, unique_key, serial_key FROM alkstore.jobs $$),
   '{"1, changed","NULL, untouched",1|1|1|k|NULL}',
-  '[unique-key] while a job of the key waits for its first claim, enqueue adds nothing and leaves it as it is');
+  '[unique-key] while a job with the key waits for its first claim, enqueue adds no job and changes nothing');
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k', delay_s => 100);
-SELECT is(pg_temp.lines($$ SELECT alkstore.enqueue('q', '2', unique_key => 'k') $$), '{"NULL"}', '[unique-key] also while that one is delayed');
+SELECT is(pg_temp.lines($$ SELECT alkstore.enqueue('q', '2', unique_key => 'k') $$), '{"NULL"}',
+  '[unique-key] a delayed job also deduplicates');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k');
@@ -23,7 +24,7 @@ SELECT is(
     SELECT alkstore.enqueue('q', '2', unique_key => 'K'), alkstore.enqueue('p', '3', unique_key => 'k'), alkstore.enqueue('q', '4'),
       alkstore.enqueue('q', '5', unique_key => '__alkstore_k'), alkstore.outbox_enqueue('q', '6', unique_key => 'k'),
       alkstore.outbox_enqueue('q', '7', unique_key => 'k') $$),
-  '{2|3|4|5|6|NULL}', '[unique-key] another key, the same one in another queue or an outbox, and no key are none of its concern');
+  '{2|3|4|5|6|NULL}', '[unique-key] jobs with another key, without a key, or in another queue or an outbox are not duplicates');
 
 -- A job that has begun, and where it may be then; a later request is added each time.
 SELECT pg_temp.fresh();
@@ -39,7 +40,7 @@ SELECT alkstore.cancel('q', 5); SELECT alkstore.claim('q', 'w'); SELECT alkstore
 SELECT alkstore.enqueue('q', '6', unique_key => 'k') AS dead \gset
 SELECT is(
   ARRAY[:'processing', :'retried', :'released', :'lapsed', :'dead'], '{2,3,4,5,6}',
-  '[unique-key] a job that has begun takes in no later request, whatever became of it');
+  '[unique-key] a job that has been claimed no longer deduplicates, whatever its later state');
 
 SELECT pg_temp.fresh();
 SELECT count(alkstore.enqueue('q', i::text, unique_key => i::text, visibility_timeout_s => 100 * i)) FROM generate_series(1, 4) i;
@@ -55,7 +56,7 @@ SELECT is(
     pg_temp.effect($$ array_agg(job_id) FROM alkstore.claim('q', 'w', 9) $$)]
   || pg_temp.lines($$ SELECT job_id, unique_key FROM alkstore.jobs ORDER BY job_id $$),
   '{"1, changed","true, changed","true, changed","true, changed","{3,2,4,5,6,7,8}, changed",1|1,2|2,3|3,4|NULL,5|1,6|2,7|3,8|4}',
-  '[unique-key] none of lapse, retry, release and revive meets a conflict with the one that waits meanwhile');
+  '[unique-key] a lapsed, retried, released or revived job does not conflict with a newer job with the same key');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', serial_key => 's'); SELECT alkstore.claim('q', 'w'); SELECT alkstore.fail('q', 1, 1);
@@ -64,7 +65,7 @@ SELECT alkstore.enqueue('q', '3', unique_key => 'k'); SELECT alkstore.release('q
 SELECT is(
   pg_temp.lines($$
     SELECT alkstore.enqueue('q', '4', unique_key => 'k'), alkstore.cancel('q', 3), alkstore.enqueue('q', '4', unique_key => 'k') > 3 $$),
-  '{NULL|true|true}', '[unique-key] nor does one that has begun, when a revived one of its serial_key comes before it');
+  '{NULL|true|true}', '[unique-key] a released job does not deduplicate again when a revived job of its serial_key overtakes it');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k', expires_s => 10); SELECT pg_temp.advance(10);
@@ -74,14 +75,14 @@ SELECT is(
   ARRAY[:'held', pg_temp.effect($$ alkstore.enqueue('q', '3', unique_key => 'k') > 1 $$)]
   || pg_temp.lines($$ SELECT job_id > 1, state, last_error, unique_key FROM alkstore.jobs ORDER BY job_id $$),
   '{t,"true, changed",false|dead|expired|k,true|pending|NULL|k}',
-  '[unique-key] one that has expired is buried by the enqueue that meets it, which adds its own');
+  '[unique-key] an enqueue dead-letters an expired duplicate and adds the new job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k'); SELECT alkstore.cancel('q', 1);
 SELECT alkstore.enqueue('q', '2', unique_key => 'k', expires_s => 10) AS cancelled \gset
 SELECT pg_temp.advance(11); SELECT alkstore.sweep_expired('q');
 SELECT alkstore.enqueue('q', '3', unique_key => 'k') AS swept \gset
-SELECT is(ARRAY[:'cancelled', :'swept'], '{2,3}', '[unique-key] one that was cancelled or swept is out of the way');
+SELECT is(ARRAY[:'cancelled', :'swept'], '{2,3}', '[unique-key] a cancelled or swept job no longer deduplicates');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k');
@@ -94,7 +95,7 @@ SELECT alkstore.enqueue('q', '3', unique_key => 'other');
 ROLLBACK TO before;
 SELECT is(
   ARRAY[:'unclaimed', (alkstore.enqueue('q', '4', unique_key => 'other') > 1)::text], '{t,true}',
-  '[unique-key] a claim or an enqueue that was rolled back has changed nothing');
+  '[unique-key] a claim or an enqueue that is rolled back does not affect deduplication');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k');
@@ -103,13 +104,13 @@ SELECT is(
     pg_temp.effect($$ alkstore.enqueue('__alkstore_q', '2', unique_key => 'k') $$),
     pg_temp.effect($$ alkstore.enqueue('q', 'x', unique_key => 'k') $$),
     pg_temp.effect($$ alkstore.enqueue('q', '2', unique_key => 'k', priority => 2147483648) $$)],
-  '{"AK001, untouched","AK002, untouched","AK003, untouched"}', '[unique-key] arguments are judged first');
+  '{"AK001, untouched","AK002, untouched","AK003, untouched"}', '[unique-key] arguments are validated before the check for a duplicate');
 SELECT is(
   ARRAY[
     pg_temp.effect($$ alkstore.enqueue('q', '2', unique_key => '') $$),
     pg_temp.effect($$ alkstore.enqueue('q', '2', unique_key => repeat('é', 128)) $$),
     pg_temp.effect($$ alkstore.enqueue('q', '2', unique_key => repeat('é', 127) || 'e') IS NOT NULL $$)],
-  '{"AK001, untouched","AK001, untouched","true, changed"}', '[name] enqueue: a unique_key that is no name is AK001');
+  '{"AK001, untouched","AK001, untouched","true, changed"}', '[name] enqueue: an invalid unique_key is AK001');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', unique_key => 'k'); SELECT alkstore.claim('q', 'w'); SELECT alkstore.fail('q', 1, 1);
@@ -125,7 +126,7 @@ SELECT alkstore.fail('q', 3, 1); SELECT alkstore.retry('q', 4, 1); SELECT alksto
 SELECT pg_temp.advance(301); SELECT alkstore.claim('q', 'w');
 SELECT is(
   pg_temp.lines($$ SELECT (SELECT count(*) FROM alkstore._job), (SELECT count(*) FROM alkstore._keyed_job) $$), '{0|0}',
-  '[unique-key] nothing is left of a key when its jobs have ended');
+  '[unique-key] no rows remain for a key after its jobs have ended');
 
 SELECT * FROM finish();
 ROLLBACK;

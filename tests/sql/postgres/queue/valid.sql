@@ -30,7 +30,7 @@ SELECT is(
   || pg_temp.effect($$ alkstore.ack('taken over', 5, 2) $$)
   || pg_temp.effect($$ alkstore.ack('taken over by the same name', 6, 2) $$),
   '{"true, changed","true, changed","true, changed"}',
-  '[valid] the calls on a claim refuse every other one, and write nothing');
+  '[valid] calls on a claimed job return false and write nothing unless the claim is valid');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('q', '[1,2,3,4,5]', expires_s => 10); SELECT alkstore.claim('q', 'w', 5); SELECT pg_temp.advance(300);
@@ -41,7 +41,7 @@ SELECT is(
     pg_temp.effect($$ alkstore.release('q', 3, 1) $$),
     pg_temp.effect($$ alkstore.fail('q', 4, 1) $$),
     pg_temp.effect($$ alkstore.heartbeat('q', 5, 1) $$)],
-  array_fill('true, changed'::text, '{5}'), '[valid] they accept a claim at the very second of its deadline, also past expires_at');
+  array_fill('true, changed'::text, '{5}'), '[valid] a claim is valid in the second of its deadline, even after the job''s expires_at');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -283,7 +283,7 @@ SELECT pg_temp.set_now(to_timestamp(1000000100));
 SELECT pg_temp.expect($$SELECT count(*), min(name), max(name) FROM alkstore.fire_schedules(n => 65)$$, '66|a|b');
 SELECT pg_temp.expect($$SELECT name FROM alkstore.fire_schedules(n => 1)$$, 'c');
 SELECT pg_temp.expect($$SELECT name FROM alkstore.fire_schedules(n => 2)$$, 'd', 'e');
-SELECT pg_temp.verdict('[batch-size] the due runs of a calendar count toward the batch, up to 64');
+SELECT pg_temp.verdict('[batch-size] the due runs of a calendar count toward n, up to 64');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_schedule('a', 'c', 'q', '1', run_times => pg_temp.times(1000000001, 1000000002, 1000000003), catch_up => 'latest');
@@ -293,7 +293,7 @@ SELECT pg_temp.set_now(to_timestamp(1000000010));
 SELECT pg_temp.expect($$SELECT name FROM alkstore.fire_schedules(n => 3)$$, 'a');
 SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules(n => 2)$$);
 SELECT pg_temp.expect($$SELECT name FROM alkstore.fire_schedules(n => 1)$$, 'c');
-SELECT pg_temp.verdict('[batch-size] runs that get no job count toward the batch');
+SELECT pg_temp.verdict('[batch-size] runs that get no job count toward n');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_schedule('c', 'c', 'q', '1', run_times => pg_temp.times(1000000010));

@@ -23,12 +23,12 @@ SELECT is(
     || pg_temp.lines('SELECT queue, state, payload, run_at, created_at FROM alkstore.jobs')
     || pg_temp.lines('SELECT next_run_at FROM alkstore.schedules'),
   ARRAY['s|q|1|1000000010', 'q|pending|{"a":1}|1000000010|1000000010', '1000000020'],
-  '[fire] at its boundary a schedule fires one job and moves on');
+  '[fire] at its boundary, a schedule enqueues one job and advances to the next boundary');
 
 SELECT is(
   pg_temp.fire() || pg_temp.fire('s'),
   '{}',
-  '[fire] what has fired does not fire again within the same second');
+  '[fire] a schedule does not fire twice within the same second');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -59,7 +59,7 @@ SELECT pg_temp.advance(3);
 SELECT is(
   pg_temp.lines('SELECT boundary FROM alkstore.fire_schedules()'),
   '{1000000201,1000000202,1000000203}',
-  '[fire] a skipped boundary never comes back');
+  '[fire] a skipped boundary does not fire later');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -67,7 +67,7 @@ SELECT pg_temp.advance(649);
 SELECT is(
   pg_temp.lines('SELECT count(*), max(boundary) FROM alkstore.fire_schedules()') || pg_temp.lines('SELECT next_run_at FROM alkstore.schedules'),
   '{64|1000000640,1000000650}',
-  '[fire] 64 missed boundaries fire all');
+  '[fire] if exactly 64 boundaries were missed, all of them fire');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -87,7 +87,7 @@ SELECT is(
     SELECT job_id, priority, max_attempts, expires_at, visibility_timeout_s, backoff_base_s, dead_letter_retention_s
     FROM alkstore.jobs ORDER BY job_id$$),
   '{1|-7|9|1000000085|300|5|NULL,2|-7|9|1000000085|300|5|NULL,3|0|3|NULL|300|5|NULL,4|0|3|NULL|300|5|NULL}',
-  '[fire] the schedule''s options go onto the job; it expires expires_s after the firing');
+  '[fire] the job gets the schedule''s options, and expires expires_s after the firing');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('b', '@every 10s', 'q', '1');
@@ -99,7 +99,7 @@ SELECT is(
   pg_temp.fire() || pg_temp.lines('SELECT name, next_run_at FROM alkstore.schedules ORDER BY name'),
   '{b|q|1|1000000010,b|q|2|1000000020,b|q|3|1000000030,c|r|4|1000000010,c|r|5|1000000020,c|r|6|1000000030,a|r|7|1000000015,a|r|8|1000000030,
     a|1000000045,b|1000000040,c|1000000040,d|1000000099}',
-  '[fire] all that are due fire, ordered by first boundary and name');
+  '[fire] all due schedules fire, ordered by first boundary and name');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -109,7 +109,7 @@ SELECT pg_temp.advance(10);
 SELECT is(
   pg_temp.fire('t') || pg_temp.lines('SELECT name, next_run_at FROM alkstore.schedules ORDER BY name') || pg_temp.fire(NULL),
   '{t|q|1|1000000010,s|1000000010,t|1000000020,u|1000000011,s|q|2|1000000010}',
-  '[fire] by name only that one fires, by NULL all');
+  '[fire] a name fires only that schedule, and NULL fires all schedules');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -119,7 +119,7 @@ SELECT is(
   pg_temp.fire('t') || pg_temp.fire('S') || pg_temp.fire('') || pg_temp.fire('__alkstore_x')
     || pg_temp.lines('SELECT name, next_run_at FROM alkstore.schedules ORDER BY name'),
   '{s|1000000010,t|1000000011}',
-  '[fire] by a name that is not due, or that there is not, nothing fires');
+  '[fire] nothing fires if the named schedule is not due or does not exist');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -133,7 +133,7 @@ SELECT is(
     || pg_temp.lines('SELECT boundary FROM alkstore.fire_schedules()')
     || pg_temp.fire(),
   '{1000000010,1000000010,1000000020}',
-  '[fire] an aborted firing leaves neither job nor advance, and the boundaries fire once after it');
+  '[fire] a rolled-back firing changes nothing, and the next call fires each boundary once');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 1s', 'q', '1');
@@ -145,7 +145,7 @@ SELECT pg_temp.advance(1);
 SELECT is(
   pg_temp.fire() || pg_temp.lines('SELECT job_id, state FROM alkstore.jobs'),
   '{s|q|2|1000000002,2|pending}',
-  '[fire] when a fired job is gone the next boundary still comes');
+  '[fire] the next boundary fires even if the previous job was deleted');
 
 -- The application forbids what it pleases.
 CREATE FUNCTION pg_temp.forbid() RETURNS trigger
@@ -172,7 +172,7 @@ SELECT is(
 SELECT is(
   pg_temp.lines('SELECT name, next_run_at, last_error FROM alkstore.schedules ORDER BY name'),
   '{a|1000000020|NULL,"b|1000000010|the payload is 5 bytes, at most 4 are allowed",c|1000000020|NULL}',
-  '[fire] its error stands in last_error and its boundary is kept');
+  '[fire] a failing schedule records its error in last_error and keeps its boundary');
 SELECT is(
   pg_temp.effect('count(*) FROM alkstore.fire_schedules()'),
   '0, untouched',
@@ -184,7 +184,7 @@ SELECT is(
   pg_temp.lines('SELECT name, boundary FROM alkstore.fire_schedules()')
     || pg_temp.lines('SELECT name, next_run_at, last_error FROM alkstore.schedules ORDER BY name'),
   '{b|1000000010,b|1000000020,a|1000000020,c|1000000020,a|1000000030|NULL,b|1000000030|NULL,c|1000000030|NULL}',
-  '[fire] tried again, a good firing fires what was missed and clears the error');
+  '[fire] a successful firing after a failure enqueues the missed runs and clears last_error');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule(name, '@every 10s', 'q', CASE name WHEN 'c' THEN '"bad"' ELSE '1' END) FROM unnest('{a,b,c,d,e}'::text[]) name;
@@ -193,13 +193,13 @@ SELECT is(
   pg_temp.lines('SELECT name, count(*) FROM alkstore.fire_schedules() GROUP BY name ORDER BY name')
     || pg_temp.lines('SELECT name, next_run_at FROM alkstore.schedules ORDER BY name'),
   '{a|3,b|3,d|3,e|3,a|1000000040,b|1000000040,c|1000000010,d|1000000040,e|1000000040}',
-  '[fire] when the third of five fails, the four others fire and the third keeps its boundaries');
+  '[fire] if the third of five schedules fails, the other four fire and the third keeps its boundaries');
 DROP TRIGGER forbid ON alkstore._job;
 SELECT is(
   pg_temp.lines('SELECT name, boundary FROM alkstore.fire_schedules()')
     || pg_temp.lines('SELECT run_at, count(*) FROM alkstore.jobs GROUP BY run_at ORDER BY run_at'),
   '{c|1000000010,c|1000000020,c|1000000030,1000000010|5,1000000020|5,1000000030|5}',
-  '[fire] no boundary is lost and none is doubled');
+  '[fire] after a failing schedule recovers, every boundary has fired exactly once');
 
 -- The failure in the middle of a catch-up takes back what the schedule enqueued before it.
 CREATE FUNCTION pg_temp.forbid_third() RETURNS trigger
@@ -218,7 +218,7 @@ SELECT pg_temp.advance(45);
 SELECT is(
   pg_temp.fire() || pg_temp.lines('SELECT job_id FROM alkstore.jobs') || pg_temp.lines('SELECT next_run_at, last_error FROM alkstore.schedules'),
   '{1000000010|not this one}',
-  '[fire] a schedule''s missed boundaries fire all or none');
+  '[fire] a schedule''s missed boundaries fire atomically');
 DROP TRIGGER forbid_third ON alkstore._job;
 
 -- On PostgreSQL alone: what the caller cures by trying again is not the schedule's fault.
@@ -228,10 +228,10 @@ AS $$ BEGIN RAISE EXCEPTION 'try again' USING ERRCODE = 'serialization_failure';
 CREATE TRIGGER collide BEFORE INSERT ON alkstore._job FOR EACH ROW EXECUTE FUNCTION pg_temp.collide();
 SELECT throws_ok(
   'SELECT * FROM alkstore.fire_schedules()', '40001', 'try again',
-  '[fire] a serialization failure is the caller''s');
+  '[fire] a serialization failure is raised to the caller');
 SELECT is(
   pg_temp.lines('SELECT next_run_at, last_error FROM alkstore.schedules'), '{1000000010|not this one}',
-  '[fire] a serialization failure does not stand in last_error');
+  '[fire] a serialization failure is not recorded in last_error');
 DROP TRIGGER collide ON alkstore._job;
 
 SELECT pg_temp.fresh();
@@ -240,7 +240,7 @@ SELECT pg_temp.advance(3600);
 SELECT is(
   pg_temp.lines('SELECT count(*), max(boundary) FROM alkstore.fire_schedules()'),
   '{12|1000003600}',
-  '[fire] a clock that jumps an hour ahead fires what lies between');
+  '[fire] after the clock jumps an hour ahead, the boundaries of that hour fire');
 SELECT pg_temp.advance(-7200);
 SELECT is(
   pg_temp.fire() || pg_temp.lines('SELECT next_run_at FROM alkstore.schedules'),
@@ -279,7 +279,7 @@ SELECT is(
   (SELECT array_agg(concat_ws('|', f.name, pg_typeof(f.name), f.queue, pg_typeof(f.queue), f.job_id, pg_typeof(f.job_id), extract(epoch FROM f.boundary)::bigint, pg_typeof(f.boundary)))
     FROM alkstore.fire_schedules() f),
   '{s|text|q|text|1|bigint|1000000010|timestamp with time zone}',
-  '[fire] its rows are name, queue, job_id, boundary');
+  '[fire] fire_schedules returns name, queue, job_id and boundary');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1', unique_key => 'k'), alkstore.schedule('t', '@every 30s', 'q', '2');
@@ -292,7 +292,7 @@ SELECT is(
   :'first'::text[] || :'second'::text[] || pg_temp.lines('SELECT count(*) FROM alkstore.fire_schedules()')
   || pg_temp.lines('SELECT run_at, unique_key FROM alkstore.jobs ORDER BY job_id'),
   '{s|1000000010,t|1000000030,s|1000000040,t|1000000060,1000000010,s|1000000040,0,1000000010|k,1000000030|NULL,1000000040|k}',
-  '[schedule-keys] a boundary at which a job of the unique_key waits for its first claim adds none, and the schedule moves on');
+  '[schedule-keys] a schedule advances without a new job while a job with its unique_key waits for its first claim');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1', unique_key => 'k', expires_s => 15);
@@ -300,7 +300,7 @@ SELECT pg_temp.advance(10); SELECT alkstore.fire_schedules(); SELECT pg_temp.adv
 SELECT pg_temp.advance(10); SELECT alkstore.fire_schedules();
 SELECT is(
   pg_temp.lines('SELECT state, run_at FROM alkstore.jobs ORDER BY job_id'), '{dead|1000000010,pending|1000000030}',
-  '[schedule-keys] with an expiry too it never falls silent');
+  '[schedule-keys] a schedule enqueues again after the job with its unique_key has expired');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1', serial_key => 'k'); SELECT pg_temp.advance(25);

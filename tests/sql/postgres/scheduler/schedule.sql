@@ -24,7 +24,7 @@ SELECT pg_temp.fresh();
 SELECT is(
   ARRAY(SELECT left(answer, 5) FROM unnest(pg_temp.answers('alkstore.schedule(''s'', %L, ''q'', ''1'')', VARIADIC refused)) answer),
   array_fill('AK004'::text, ARRAY[cardinality(refused)]),
-  '[refusals] schedule: any other spec is AK004')
+  '[refusals] schedule: a spec that is not a valid interval is AK004')
 FROM (SELECT ARRAY[
   NULL, '', '@every', '@every ', '@every 5', '@every s', '@every 0s', '@every 05s', '@every +5s', '@every -1m', '-1m', '1.5h', '@every 1.5h',
   '5 m', '@every 5 m', '@every  5m', '@every5m', ' @every 5m ', ' @every 5m', '@every 5m ', E'@every 5m\n', E'@every\t5m', '@EVERY 5m',
@@ -45,7 +45,7 @@ SELECT is(
     || pg_temp.lines($$SELECT alkstore.schedule('s', '@every 10s', 'r', '2')$$)
     || pg_temp.lines('SELECT * FROM alkstore.schedules'),
   '{1000000010,s|@every 10s|r|2|-1|6|61|1000000010|NULL|1000000000|NULL|NULL,1000000010,s|@every 10s|r|2|0|3|NULL|1000000010|NULL|1000000000|NULL|NULL}',
-  '[schedule] the same spec again keeps the next boundary and replaces queue, payload and options');
+  '[schedule] registering the same spec again keeps the next boundary and replaces queue, payload and options');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 60s', 'q', '1');
@@ -54,7 +54,7 @@ SELECT is(
   pg_temp.lines($$SELECT alkstore.schedule('s', '@every 61s', 'q', '1')$$)
     || pg_temp.lines('SELECT spec, next_run_at, created_at FROM alkstore.schedules'),
   '{1000000065,@every 61s|1000000065|1000000000}',
-  '[schedule] a changed spec starts anew');
+  '[schedule] a changed spec restarts the interval from now');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 60s', 'q', '1');
@@ -72,7 +72,7 @@ SELECT is(
     || pg_temp.lines('SELECT boundary FROM alkstore.fire_schedules()')
     || pg_temp.lines('SELECT job_id, payload FROM alkstore.jobs ORDER BY job_id'),
   '{1000000010,1000000010,1000000020,1000000030,1|2,2|2,3|2}',
-  '[schedule] the same spec again keeps boundaries that were missed');
+  '[schedule] registering the same spec again keeps the missed boundaries');
 
 -- Registers at every start, each 20 s, and fires after each start.
 SELECT pg_temp.fresh();
@@ -91,7 +91,7 @@ SELECT alkstore.schedule('s', '@every 60s', 'q', '1');
 SELECT is(
   ARRAY(SELECT pg_temp.restart_and_fire() FROM generate_series(1, 7)),
   '{"","",1000000060,"","",1000000120,""}',
-  '[schedule] registered again every 20 s, a schedule fires every minute');
+  '[schedule] a one-minute schedule still fires every minute if it is registered again every 20 seconds');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 60s', 'q', '1');
@@ -100,7 +100,7 @@ SELECT alkstore.unschedule('s');
 SELECT is(
   pg_temp.lines($$SELECT alkstore.schedule('s', '@every 60s', 'q', '1')$$),
   '{1000000080}',
-  '[schedule] unscheduled and scheduled, it starts anew');
+  '[schedule] a schedule that is removed and registered again restarts its interval');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -110,7 +110,7 @@ SELECT is(
       alkstore.schedule('u', '@every 1s', 'q', '1', 2147483647, 2147483647, 2147483647)$$)
     || pg_temp.lines('SELECT name, priority, max_attempts, expires_s FROM alkstore.schedules ORDER BY name'),
   '{1000000001|1000000001|1000000001,s|0|3|NULL,t|-2147483648|1|1,u|2147483647|2147483647|2147483647}',
-  '[schedule] options are those of a job, NULL means the default');
+  '[schedule] a schedule accepts the options of a job, and NULL means the default');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 1s', 'q', '1');
@@ -134,7 +134,7 @@ SELECT is(
     $$'', 'x', '', '{', 0, 0$$, $$'s', 'x', '', '{', 0, 0$$, $$'s', 'x', 'q', '{', 0, 0$$, $$'s', '@every 9999999999d', 'q', '{', 0, 0$$,
     $$'s', '@every 1s', 'q', '{', 0, 0$$, $$'s', '@every 1s', 'q', '1', 0, 0$$),
   '{AK001 invalid_name: name,AK001 invalid_name: queue,AK004,AK004,AK002 invalid_payload: the,AK003 invalid_option: max_attempts}',
-  '[refusals] schedule: names are judged first, then spec, payload and options');
+  '[refusals] schedule: names are validated first, then spec, payload and options');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -143,7 +143,7 @@ SELECT is(
     || pg_temp.answers('alkstore.schedule(''s'', ''@every 1s'', %L, ''1'')',
     NULL, '', repeat('x', 256), repeat('é', 128), '__alkstore_', '__alkstore_outbox_x'),
   array_fill('AK001 invalid_name: name'::text, ARRAY[6]) || array_fill('AK001 invalid_name: queue'::text, ARRAY[6]),
-  '[name] schedule: its own name and its queue''s name are refused alike');
+  '[name] schedule: the schedule name and the queue name are validated by the same rules');
 
 SELECT pg_temp.fresh();
 CREATE TEMPORARY TABLE names AS
@@ -180,7 +180,7 @@ ROLLBACK TO before;
 SELECT is(
   pg_temp.lines('SELECT name, spec, queue, payload, next_run_at FROM alkstore.schedules'),
   '{s|@every 10s|q|1|1000000010}',
-  '[schedule] it belongs to the caller''s transaction');
+  '[schedule] schedule is part of the caller''s transaction');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1', 1, 2, 3);
@@ -192,14 +192,14 @@ SELECT is(
     pg_temp.effect($$alkstore.schedule('t', '@every 10s', 'q', '1') - alkstore._now()$$),
     pg_temp.effect($$alkstore.schedule('t', '@every 10s', 'q', '1', 0, 3, NULL) - alkstore._now()$$)],
   array_fill('00:00:05, untouched'::text, ARRAY[3]),
-  '[idle] schedule: to register what is registered writes nothing');
+  '[idle] schedule: registering an unchanged schedule writes nothing');
 
 SELECT is(
   ARRAY(SELECT pg_temp.effect(format('alkstore.schedule(''t'', %s) - alkstore._now()', changed)) FROM unnest(ARRAY[
     $$'@every 10s', 'r', '1'$$, $$'@every 10s', 'r', '2'$$, $$'@every 10s', 'r', ' 2'$$, $$'@every 10s', 'r', ' 2', 1$$,
     $$'@every 10s', 'r', ' 2', 1, 2$$, $$'@every 10s', 'r', ' 2', 1, 2, 3$$, $$'@every 10s', 'r', ' 2', 1, 2$$]) changed),
   array_fill('00:00:05, changed'::text, ARRAY[7]),
-  '[schedule] a difference in any one argument is taken over');
+  '[schedule] a change to any single argument is stored');
 
 -- On PostgreSQL alone: SQLite has text only.
 SELECT pg_temp.fresh();
@@ -209,7 +209,7 @@ SELECT is(
       alkstore.schedule('c', '@every 1s', 'q', '{"x":1}'::text)$$)
     || pg_temp.lines('SELECT payload FROM alkstore.schedules ORDER BY name'),
   ARRAY['1000000001|1000000001|1000000001', '{"x":1}', '{"x": 1}', '{"x":1}'],
-  '[payload] schedule: json and jsonb are taken as well as text');
+  '[payload] schedule: the payload can be json, jsonb or text');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -220,13 +220,13 @@ SELECT is(
       ('long past', '@every 1d', '0001-01-01 00:00:00+00'), ('far', '@every 1d', '9999-12-31 23:59:59+00'),
       ('cut', '@every 10s', to_timestamp(1000000007.9))) v (name, spec, start) $$),
   '{future|1000000123,now|1000000000,past|1000000003,whole intervals past|1000000010,long past|1000080000,far|253402300799,cut|1000000007}',
-  '[start-at] the first boundary is start_at, or if that is past, the first one after now in step with it');
+  '[start-at] the first boundary is start_at or, if that is past, the next time that is aligned with start_at');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1', start_at => to_timestamp(1000000003)); SELECT pg_temp.advance(24);
 SELECT is(
   pg_temp.lines('SELECT boundary FROM alkstore.fire_schedules()') || pg_temp.lines('SELECT next_run_at FROM alkstore.schedules'),
-  '{1000000003,1000000013,1000000023,1000000033}', '[start-at] later boundaries are in step with it');
+  '{1000000003,1000000013,1000000023,1000000033}', '[start-at] later boundaries are aligned with start_at');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1'); SELECT pg_temp.advance(24);
@@ -239,7 +239,7 @@ SELECT is(
       ('@every 5s', 1000000055), ('@every 1m', 1000000055), ('@every 1m', NULL)) v (spec, start)),
   '{"1000000010, untouched","1000000010, untouched","1000000031, changed","1000000055, changed","1000000055, changed","1000000055, changed",
     "1000000055, untouched"}',
-  '[start-at] the next boundary stays, even if it is past, when it is in step with start_at and the spec is the same');
+  '[start-at] an unchanged spec keeps the next boundary, even a past one, if it is aligned with start_at');
 
 SELECT is(
   pg_temp.answers(
@@ -258,7 +258,7 @@ SELECT is(
       ($$ unique_key => 'u', expires_s => 9 $$)) v (arguments)),
   '{"false, changed|u|s|NULL","false, changed|NULL|t|NULL","AK001, untouched|NULL|t|NULL","AK001, untouched|NULL|t|NULL",
     "AK003, untouched|NULL|t|NULL","false, changed|u|NULL|9"}',
-  '[schedule-keys] keys are replaced like options, and refused like those of a job');
+  '[schedule-keys] a schedule''s keys are replaced like its options, and validated like the keys of a job');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -17,14 +17,14 @@ SELECT is(
     || pg_temp.lines('SELECT name, boundary FROM alkstore.fire_schedules()')
     || pg_temp.lines('SELECT job_id, payload FROM alkstore.jobs ORDER BY job_id'),
   '{"true, changed",t,t|1000000030,1|1,2|1,3|2,4|2,5|2}',
-  '[schedule] unschedule: no more boundaries, not even a missed one; jobs that fired stay');
+  '[schedule] unschedule: no further boundary fires, not even a missed one, and enqueued jobs are kept');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
 SELECT is(
   ARRAY[pg_temp.effect($$alkstore.unschedule('s')$$), pg_temp.effect($$alkstore.unschedule('s')$$)],
   '{"true, changed","false, untouched"}',
-  '[schedule] unschedule: true once');
+  '[schedule] unschedule: only the first call returns true');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
@@ -37,13 +37,13 @@ SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.unschedule(%L)', NULL, '', repeat('x', 256), repeat('é', 128), repeat('é', 127)),
   ARRAY['AK001 invalid_name: name', 'AK001 invalid_name: name', 'AK001 invalid_name: name', 'AK001 invalid_name: name', 'false'],
-  '[refusals] unschedule: a name that cannot exist is AK001');
+  '[refusals] unschedule: an invalid name is AK001');
 
 SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.unschedule(%L)', '__alkstore_', '__alkstore_scheduler', '__alkstore'),
   ARRAY['AK001 invalid_name: name', 'AK001 invalid_name: name', 'false'],
-  '[name] unschedule: a reserved name is refused');
+  '[name] unschedule: a reserved name is rejected');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.schedule(name, '@every 10s', 'q', '1') FROM unnest('{a,b,c}'::text[]) name;
@@ -51,7 +51,7 @@ SELECT is(
   pg_temp.lines($$SELECT name FROM unnest('{a,x,c}'::text[]) name WHERE alkstore.unschedule(name)$$)
     || pg_temp.lines('SELECT name FROM alkstore.schedules'),
   '{a,c,b}',
-  '[schedule] unschedule: many at once are judged one by one');
+  '[schedule] unschedule: each name in one statement gets its own result');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -14,7 +14,7 @@ SELECT is(
   || pg_temp.lines('SELECT lag, saved_at FROM alkstore.consumers')
   || pg_temp.lines($$ SELECT alkstore.save_offset('s', 'c', 0) $$)
   || pg_temp.lines('SELECT lag, saved_at FROM alkstore.consumers'),
-  '{true,0|1000000005,true,2|1000000005}', '[save-offset] the consumer reads on behind the event of that offset, forward or back');
+  '{true,0|1000000005,true,2|1000000005}', '[save-offset] a consumer resumes after the saved offset, which can move forward or back');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.publish_batch('s', '[1, 2]');
@@ -26,13 +26,13 @@ SELECT is(
     pg_temp.effect($$ alkstore.save_offset('s', 'c', 0, -1) $$)]
   || pg_temp.lines('SELECT lag FROM alkstore.consumers'),
   '{"true, changed","false, untouched","false, untouched",1}',
-  '[save-offset] with after: only if the consumer is still there, else false and nothing changed');
+  '[save-offset] if after differs from the current offset, save_offset returns false and changes nothing');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.subscribe('s', 'c');
 SELECT is(
   ARRAY[pg_temp.effect($$ alkstore.save_offset('s', 'd', 0) $$), pg_temp.effect($$ alkstore.save_offset('t', 'c', 0) $$)],
-  '{"false, untouched","false, untouched"}', '[save-offset] false without such a consumer');
+  '{"false, untouched","false, untouched"}', '[save-offset] save_offset returns false for an unknown consumer');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.publish('s', '1');
@@ -41,7 +41,7 @@ SELECT is(
   pg_temp.answers('alkstore.save_offset(''s'', ''c'', %s)', 'NULL', '-1', '9223372036854775807')
   || pg_temp.answers('alkstore.save_offset(''s'', ''none'', %s)', '-1'),
   array_fill('AK003 invalid_option: event_offset'::text, ARRAY[4]),
-  '[refusals] save_offset: an offset that no event can have had is refused');
+  '[refusals] save_offset: an offset that is NULL, negative or not yet assigned is rejected');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.publish_batch('s', '[1, 2, 3]');
@@ -61,7 +61,7 @@ END $$;
 SELECT is(
   pg_temp.answers('pg_temp.work(%L)', $$ alkstore.read_stream('s', 'c', 2) $$, 'slow', $$ alkstore.read_stream('s', 'c') $$)
   || pg_temp.lines('SELECT payload FROM work'),
-  '{true,false,true,1,2,3}', '[exactly-once] the offset moves with the work, or neither does');
+  '{true,false,true,1,2,3}', '[exactly-once] the offset and the consumer''s own writes commit or roll back together');
 
 SELECT pg_temp.fresh();
 SELECT is(
@@ -69,7 +69,7 @@ SELECT is(
   || pg_temp.answers('alkstore.save_offset(''s'', %L, 0)', NULL, '', repeat('x', 256), '__alkstore_c'),
   array_fill('AK001 invalid_name: stream'::text, ARRAY[4]) || '{false}'::text[]
   || array_fill('AK001 invalid_name: consumer'::text, ARRAY[3]) || '{false}'::text[],
-  '[stream-name] save_offset: names that cannot exist, or are reserved, are refused');
+  '[stream-name] save_offset: invalid or reserved names are rejected');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -1,6 +1,6 @@
 -- The batch size n of alkstore_sweep_expired, alkstore_trim_stream and alkstore_fire_schedules
 
--- [batch-size] a sweep buries at most n jobs
+-- [batch-size] a sweep dead-letters at most n jobs
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) SELECT 'q', value, 1 FROM json_each('[1, 2, 3, 4, 5]');
 UPDATE test_clock SET now = now + 2;
 INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 2) RETURNING (SELECT expired FROM alkstore_swept);
@@ -27,7 +27,7 @@ INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', NULL) RETURNING (SELEC
 SELECT dead FROM alkstore_queue_stats;
 --> 3
 
--- [batch-size] so does the sweep of an outbox
+-- [batch-size] an outbox sweep is also limited to n messages
 INSERT INTO alkstore_enqueue(outbox, payload, expires_s) SELECT 'o', value, 1 FROM json_each('[1, 2, 3]');
 UPDATE test_clock SET now = now + 2;
 INSERT INTO alkstore_sweep_expired(outbox, n) VALUES ('o', 2) RETURNING (SELECT expired FROM alkstore_swept);
@@ -47,7 +47,7 @@ INSERT INTO alkstore_trim_stream(stream, event_offset, n) VALUES ('s', 100, 2) R
 INSERT INTO alkstore_trim_stream(stream, event_offset, n) VALUES ('s', 100, 2) RETURNING (SELECT trimmed FROM alkstore_trimmed);
 --> 0
 
--- [batch-size] a firing stops after the schedule that brings it to n boundaries
+-- [batch-size] fire_schedules stops after the schedule with which it reaches n runs
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
 VALUES ('a', '@every 2s', 'q', '1'), ('b', '@every 3s', 'q', '1'), ('c', '@every 5s', 'q', '1'), ('d', '@every 6s', 'q', '1');
 UPDATE test_clock SET now = now + 6;

@@ -1,4 +1,4 @@
--- [clock] the instants of a live job come from the one clock
+-- [clock] the timestamps of a live job come from the clock that tests can replace
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q', '1', 5000, 100);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -7,7 +7,7 @@ INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('q', 1,
 SELECT created_at, run_at, expires_at, claimed_at, claim_expires_at FROM alkstore_jobs;
 --> 1000000000|1000000000|1000005000|1000000010|1000000070
 
--- [clock] the instants of a dead job come from the one clock
+-- [clock] the timestamps of a dead job come from the clock that tests can replace
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q', '1', 5000, 100);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -18,7 +18,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
 SELECT created_at, run_at, expires_at, claimed_at, claim_expires_at, died_at FROM alkstore_jobs;
 --> 1000000000|1000000000|1000005000|1000000010|1000000070|1000000030
 
--- [clock] nothing else reads the time
+-- [clock] only the clock and the doctor read the system time
 SELECT name FROM sqlite_schema
 WHERE name NOT IN ('__alkstore_clock', 'alkstore_doctor')  -- which judges it
   AND name <> '__alkstore_doctor_schedules'  -- formats a stored time

@@ -1,7 +1,7 @@
 -- Payloads around the limit. printf('%*s', n, '1') is valid JSON of exactly n bytes.
 -- These tests take as long as all others together, so `sqlite_tap --skip-large` leaves them out.
 
--- [payload-limit] a payload of 64 MiB is accepted, and one byte more is refused
+-- [payload-limit] a payload of 64 MiB is accepted, and one byte more is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108865, '1'));
 --! AK002 invalid_payload: the payload is larger than the limit
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', printf('%*s', 67108865, '1'));
@@ -11,7 +11,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108864, '1')) RETURNING job_id;
 --> 1
 
--- [payload-limit] in a batch the limit applies to each payload, not to their sum
+-- [payload-limit] in a bulk enqueue, the limit applies to each payload, not to their sum
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', printf('%*s', 67108865, '1'));
 --! AK002 invalid_payload: the payload is larger than the limit
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 34000000, '1')), ('q', printf('%*s', 34000000, '1'));

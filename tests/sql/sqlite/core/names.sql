@@ -26,7 +26,7 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES (replace(printf('%.63c', 'x'
 INSERT INTO alkstore_enqueue(queue, payload) VALUES (replace(printf('%.64c', 'x'), 'x', '😀'), '1');
 --! AK001 invalid_name: queue
 
--- [name] a worker's name has 1 to 255 bytes, and may start with anything
+-- [name] a worker's name has 1 to 255 bytes, and may have the reserved prefix
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM (VALUES (1), (2), (3), (4), (5));
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', '');
 --! AK001 invalid_name: worker_id
@@ -80,7 +80,7 @@ SELECT job->>'queue' = 'q"''%I$$;--', job->>'worker_id' = 'w' || char(1, 9) || '
 FROM (SELECT value AS job FROM alkstore_claimed_json, json_each(jobs));
 --> 1|1|1
 
--- [name] every call takes any name
+-- [name] every call accepts names with special characters
 CREATE TABLE names (name TEXT PRIMARY KEY);
 INSERT INTO names VALUES
   ('A'), ('a'), ('a '), (' a'), ('a/b'), ('ÜX-日本-😀'), (char(0xe9)), ('e' || char(0x301)), ('q"''%I$$;--'), ('%'), ('_'), ('\'),
@@ -117,7 +117,7 @@ SELECT j.last_error, count(*) FROM names n JOIN alkstore_jobs j ON j.queue = n.n
 --> e|32
 --> failed|32
 
--- [name] queues of the reserved prefix are refused by the calls of users
+-- [name] calls that require a user queue reject the reserved prefix
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('__alkstore_x', '1');
 --! AK001 invalid_name: queue
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('__alkstore_x', 'w');
@@ -129,7 +129,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('__alkstore_x');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('__alkstore_', '1');
 --! AK001 invalid_name: queue
 
--- [name] the calls on a claim take a reserved queue
+-- [name] calls on a claimed job accept a reserved queue name
 INSERT INTO alkstore_enqueue(queue, payload)
 VALUES ('q', '"ack"'), ('q', '"ack_batch"'), ('q', '"retry"'), ('q', '"release"'), ('q', '"fail"'), ('q', '"heartbeat"');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 6);
@@ -147,13 +147,13 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('__alkstore_x', 5, 1) 
 INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('__alkstore_x', 6, 1) RETURNING job_id;
 --> 6
 
--- [name] reads never refuse
+-- [name] reads do not reject invalid queue names
 SELECT * FROM alkstore_jobs WHERE queue IN ('', '__alkstore_x', printf('%.256c', 'x')) OR queue IS NULL;
 --> (no rows)
 SELECT * FROM alkstore_next_due WHERE queue IN ('', '__alkstore_x', printf('%.256c', 'x')) OR queue IS NULL;
 --> (no rows)
 
--- [name] every other call refuses a queue that cannot exist
+-- [name] calls that write reject an empty, overlong or NULL queue name
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('', 'w');
 --! AK001 invalid_name: queue
 INSERT INTO alkstore_claim(queue, worker_id) VALUES (printf('%.256c', 'x'), 'w');
@@ -236,13 +236,13 @@ SELECT * FROM alkstore_jobs WHERE queue = 'Q';
 SELECT total_changes() - total FROM changes;
 --> 1
 
--- [scope] a claim hands out its own queue's jobs only
+-- [scope] a claim returns its own queue's jobs only
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('r', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('r', 'w', 9);
 SELECT queue, payload FROM alkstore_claimed;
 --> r|2
 
--- [scope] a claim buries its own queue's jobs only
+-- [scope] a claim dead-letters its own queue's jobs only
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1), ('r', '2', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w'), ('r', 'w');
 UPDATE test_clock SET now = now + 301;
@@ -253,7 +253,7 @@ SELECT queue, state FROM alkstore_jobs ORDER BY queue;
 --> q|processing
 --> r|dead
 
--- [scope] a sweep takes its own queue's jobs only
+-- [scope] a sweep affects only the jobs of its own queue
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 1), ('r', '2', 1);
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('q', '3', 0), ('r', '4', 0);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2), ('r', 'w', 2);
@@ -267,7 +267,7 @@ SELECT queue, job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> r|2|dead
 --> q|3|dead
 
--- [scope] an id is never used again
+-- [scope] an ID is never used again
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -276,7 +276,7 @@ INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 3);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '4') RETURNING job_id;
 --> 4
 
--- [scope] every call takes ids past 2^31
+-- [scope] every call accepts job IDs above 2^31
 INSERT INTO sqlite_sequence(name, seq) VALUES ('alkstore_enqueue', 3000000000);
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
 VALUES ('q', '1', 0), ('q', '2', 0), ('q', '3', 0), ('q', '4', 0), ('q', '5', 0), ('q', '6', 0), ('q', '7', 0) RETURNING job_id;

@@ -33,7 +33,7 @@ GROUP BY payload ORDER BY payload;
 --> 0.30000000000000004|4
 --> 4503599627370497|4
 
--- [payload] a REAL that is too large or too small to store exactly is refused
+-- [payload] a REAL that is too large or too small to store exactly is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', 1), ('q', CAST(9007199254740992 AS REAL));
 --! AK002 invalid_payload: the payload is a floating-point number
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', -1e21);
@@ -53,7 +53,7 @@ CREATE TEMP TRIGGER no_update BEFORE UPDATE ON __alkstore_schedule_2 BEGIN SELEC
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1s', 'q', 42.0) RETURNING name;
 --> s
 
--- [name] a REAL is refused as a name or a key, so two ids never become one key
+-- [name] a REAL is rejected as a name or a key, so two IDs never become one key
 INSERT INTO alkstore_enqueue(queue, payload) VALUES (42.0, '1');
 --! AK001 invalid_name: queue must be text
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES (42.0, '1');

@@ -19,6 +19,6 @@ INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (268435456.0);
 SELECT max_bytes FROM alkstore_payload_limit;
 --> 268435456
 
--- [payload] a payload that is nested too deeply is refused as such
+-- [payload] the error for a payload that is nested too deeply names that cause
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%.*c%.*c', 3000, '[', 3000, ']'));
 --! AK002 invalid_payload: the payload is nested too deeply

@@ -1,10 +1,10 @@
--- [lock] acquire: a free lock is taken
+-- [lock] acquire: a free lock can be acquired
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60) RETURNING name;
 --> l
 SELECT * FROM alkstore_locks;
 --> l|a|1000000000|1000000060
 
--- [lock] acquire: a held lock is refused up to the very second of its deadline
+-- [lock] acquire: another owner cannot acquire a lock until after its deadline
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 60;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -15,7 +15,7 @@ SELECT total_changes() - changes FROM before;
 SELECT * FROM alkstore_locks;
 --> l|a|1000000000|1000000060
 
--- [lock] acquire: a lapsed lock is taken by anyone
+-- [lock] acquire: any owner can acquire an expired lock
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 5) RETURNING name;
@@ -23,7 +23,7 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 5) RETUR
 SELECT * FROM alkstore_locks;
 --> l|b|1000000061|1000000066
 
--- [lock] acquire: the owner of a lapsed lock takes it anew
+-- [lock] acquire: an owner whose lock has expired can acquire it again
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 5) RETURNING name;
@@ -31,7 +31,7 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 5) RETUR
 SELECT * FROM alkstore_locks;
 --> l|a|1000000061|1000000066
 
--- [lock] acquire: the owner renews, to ttl_s from now and not added
+-- [lock] acquire: a repeated call by the owner sets the deadline to ttl_s from now
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 60;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 5) RETURNING name;
@@ -50,7 +50,7 @@ SELECT name, owner FROM alkstore_locks ORDER BY name;
 --> l|a
 --> l |c
 
--- [name] acquire: a lock's name that cannot exist, or is reserved, is refused
+-- [name] acquire: an invalid or reserved lock name is rejected
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES (NULL, 'a', 60);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('', 'a', 60);
@@ -70,7 +70,7 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES (x'6c', 'a', 60);
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES (replace(printf('%.127c', 'x'), 'x', 'é'), 'a', 60) RETURNING name;
 --> ééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééééé
 
--- [name] acquire: an owner's name has 1 to 255 bytes, and may start with anything
+-- [name] acquire: an owner's name has 1 to 255 bytes, and may have the reserved prefix
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', NULL, 60);
 --! AK001 invalid_name: owner
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', '', 60);
@@ -107,7 +107,7 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 0);
 SELECT * FROM alkstore_locks;
 --> l|a|1000000000|1000000060
 
--- [refusals] acquire: name, owner and ttl_s are judged in this order
+-- [refusals] acquire: name, owner and ttl_s are validated in this order
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('', '', 0);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', '', 0);
@@ -119,14 +119,14 @@ INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 21474836
 SELECT * FROM alkstore_locks;
 --> l|a|1000000000|3147483647
 
--- [lock] acquire: it belongs to the caller's transaction
+-- [lock] acquire: the call is part of the caller's transaction
 BEGIN;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 ROLLBACK;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 60) RETURNING name;
 --> l
 
--- [lock] a call that takes or renews a lock deletes up to 100 lapsed ones, and a false one none
+-- [lock] a successful acquire or renew deletes up to 100 expired locks, and an unsuccessful one deletes none
 WITH RECURSIVE number(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM number WHERE n < 250)
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) SELECT 'once ' || n, 'a', 1 FROM number;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
@@ -145,7 +145,7 @@ INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 60);
 SELECT count(*) FROM __alkstore_lock;
 --> 2
 
--- [lock] the row of the last leader is kept, and that of a lock at its deadline
+-- [lock] the cleanup of expired locks keeps the last scheduler leader, and a lock that is at its deadline
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 1);
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('lapsed', 'a', 1), ('held', 'a', 2);
 UPDATE test_clock SET now = now + 2;

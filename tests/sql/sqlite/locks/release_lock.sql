@@ -1,4 +1,4 @@
--- [lock] release: the owner gives the lock back, once, and another may take it at once
+-- [lock] release: the owner can release a lock once, and another owner can acquire it immediately
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60), ('m', 'a', 60);
 UPDATE test_clock SET now = now + 60;
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', 'a') RETURNING name;
@@ -10,7 +10,7 @@ SELECT name FROM alkstore_locks;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 60) RETURNING name;
 --> l
 
--- [lock] release: who has lapsed has nothing to release
+-- [lock] release: an owner whose lock has expired cannot release it
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 61;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -19,7 +19,7 @@ INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', 'a') RETURNING name;
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [idle] release: another's lock, or one that is free, is left alone
+-- [idle] release: nothing is written if the lock is free or has another owner
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 CREATE TABLE before AS SELECT total_changes() AS changes;
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', 'b'), ('l', 'A'), ('L', 'a'), ('none', 'a') RETURNING name;
@@ -27,7 +27,7 @@ INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', 'b'), ('l', 'A'), ('
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [name] release: a lock's name that cannot exist, or is reserved, is refused
+-- [name] release: an invalid or reserved lock name is rejected
 INSERT INTO alkstore_release_lock(name, owner) VALUES (NULL, 'a');
 --! AK001 invalid_name: name
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('', 'a');
@@ -47,7 +47,7 @@ INSERT INTO alkstore_release_lock(name, owner) VALUES (x'6c', 'a');
 INSERT INTO alkstore_release_lock(name, owner) VALUES (replace(printf('%.127c', 'x'), 'x', 'é'), 'a') RETURNING name;
 --> (no rows)
 
--- [name] release: an owner's name has 1 to 255 bytes, and may start with anything
+-- [name] release: an owner's name has 1 to 255 bytes, and may have the reserved prefix
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', NULL);
 --! AK001 invalid_name: owner
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('l', '');

@@ -1,4 +1,4 @@
--- [lock] renew: the owner renews up to the very second of the deadline, to ttl_s from now
+-- [lock] renew: up to and including its deadline, the owner can extend a lock to ttl_s from now
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 60;
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'a', 5) RETURNING name;
@@ -6,7 +6,7 @@ INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'a', 5) RETURNI
 SELECT * FROM alkstore_locks;
 --> l|a|1000000000|1000000065
 
--- [lock] renew: who has lapsed is refused even if nobody took the lock
+-- [lock] renew: an owner whose lock has expired cannot renew it, even if it is still free
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 61;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -15,7 +15,7 @@ INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'a', 60) RETURN
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [lock] renew: whose lock was taken is refused
+-- [lock] renew: a former owner cannot renew a lock that another owner has acquired
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'b', 60);
@@ -24,7 +24,7 @@ INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'a', 60) RETURN
 SELECT * FROM alkstore_locks;
 --> l|b|1000000061|1000000121
 
--- [idle] renew: another's lock, or one that is free, is left alone
+-- [idle] renew: nothing is written if the lock is free or has another owner
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 CREATE TABLE before AS SELECT total_changes() AS changes;
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', 'b', 60), ('l', 'A', 60), ('L', 'a', 60), ('none', 'a', 60)
@@ -33,7 +33,7 @@ RETURNING name;
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [name] renew: a lock's name that cannot exist, or is reserved, is refused
+-- [name] renew: an invalid or reserved lock name is rejected
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES (NULL, 'a', 60);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('', 'a', 60);
@@ -53,7 +53,7 @@ INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES (x'6c', 'a', 60);
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES (replace(printf('%.127c', 'x'), 'x', 'é'), 'a', 60) RETURNING name;
 --> (no rows)
 
--- [name] renew: an owner's name has 1 to 255 bytes, and may start with anything
+-- [name] renew: an owner's name has 1 to 255 bytes, and may have the reserved prefix
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', NULL, 60);
 --! AK001 invalid_name: owner
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('l', '', 60);

@@ -1,10 +1,10 @@
 -- alkstore_activity
 
--- [activity] its columns, in order
+-- [activity] activity has the documented columns, in order
 SELECT group_concat(name, ', ') FROM (SELECT name FROM pragma_table_info('alkstore_activity') ORDER BY cid);
 --> minute, queue, workers, done, retried, failed, waited, took
 
--- [activity] a row for each minute and queue, summed over all workers
+-- [activity] activity has one row for each minute and queue, summed over all workers
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried, failed, waited, took) VALUES
   ('v', 'q', 1, 1, 10, 100, '[1,2]', '[1]'), ('w', 'q', 1, 2, 20, 200, '[1]', '[0,0,5]'), ('w', 'r', 1, 3, 30, 300, '[]', '[7]');
 UPDATE test_clock SET now = now + 19;
@@ -16,7 +16,7 @@ SELECT * FROM alkstore_activity ORDER BY minute, queue;
 --> 999999960|r|1|3|30|300|[]|[7]
 --> 1000000020|q|1|5|0|0|[]|[]
 
--- [activity] minutes older than a day are folded into one row for each queue, and the sums never fall
+-- [activity] minutes older than a day are merged into one row for each queue, and the totals never decrease
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried, failed, waited, took) VALUES
   ('w', 'q', 1, 1, 10, 100, '[1,2]', '[1]'), ('w', 'r', 1, 2, 20, 200, '[]', '[7]');
 UPDATE test_clock SET now = now + 60;
@@ -44,7 +44,7 @@ SELECT * FROM alkstore_activity ORDER BY minute, queue;
 --> 1000086360|s|1|0|0|0|[]|[]
 --> 1000086420|s|1|0|0|0|[]|[]
 
--- [activity] after days of silence each check-in folds a hundred rows
+-- [activity] after days without a check-in, each check-in merges 100 old rows
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150)
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, done) SELECT 'w', 'q' || i, 1, i FROM n;
 UPDATE test_clock SET now = now + 200000;

@@ -1,6 +1,6 @@
 -- alkstore_check_in
 
--- [check-in] what a worker tells is added up for the minute, and its last word stands in workers
+-- [check-in] activity sums a worker's check-ins by minute, and workers shows its latest check-in
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took)
 VALUES ('w', 'q', 8, 3, 20, 2, 1, '[23]', '[0, 3, 20]');
 UPDATE test_clock SET now = now + 10;
@@ -22,7 +22,7 @@ SELECT * FROM alkstore_activity;
 SELECT * FROM alkstore_workers;
 --> w|q|1000000000|8|0
 
--- [check-in] a worker tells of each queue apart, also of an outbox
+-- [check-in] a worker checks in separately for each queue or outbox
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done) VALUES ('w', 'q', 8, 1, 5), ('w', '__alkstore_outbox_mail', 8, 2, 6);
 SELECT worker_id, queue, busy FROM alkstore_workers ORDER BY queue;
 --> w|__alkstore_outbox_mail|2
@@ -31,7 +31,7 @@ SELECT queue, workers, done FROM alkstore_activity ORDER BY queue;
 --> __alkstore_outbox_mail|1|6
 --> q|1|5
 
--- [name] check_in: worker_id and queue are names, with any prefix
+-- [name] check_in: worker_id and queue must be valid names, and may have the reserved prefix
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES (NULL, '', -1);
 --! AK001 invalid_name: worker_id
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', '', -1);

@@ -38,7 +38,7 @@ SELECT took_ms, took_p50_ms FROM alkstore_task_activity ORDER BY task, started_a
 --> 1000|1024
 --> 1024|1024
 
--- [check-in-tasks] exact sums replace the sums of the keys
+-- [check-in-tasks] reported exact sums override the sums computed from the histogram
 INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task": "a", "done": 2, "took": {"96": 2}, "took_ms": 199, "waited": {"16": 2}, "waited_ms": 33}]');
 SELECT took_ms, waited_ms FROM alkstore_task_activity ORDER BY task, started_at NULLS FIRST;
 --> 199|33

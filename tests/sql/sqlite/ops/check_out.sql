@@ -1,6 +1,6 @@
 -- alkstore_check_out
 
--- [check-in] check_out: a worker is gone from all its queues, and what it did stays
+-- [check-in] check_out: the worker is removed from all its queues, and its activity is kept
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, done) VALUES ('v', 'q', 1, 1), ('w', 'q', 1, 2), ('w', 'r', 1, 3);
 INSERT INTO alkstore_check_out(worker_id) VALUES ('w') RETURNING worker_id;
 --> w
@@ -10,7 +10,7 @@ SELECT queue, workers, done FROM alkstore_activity ORDER BY queue;
 --> q|2|3
 --> r|1|3
 
--- [check-in] check_out: false, and nothing changed, for a worker that is not there
+-- [check-in] check_out: the call returns false and changes nothing for an unknown worker
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1), ('v', 'q', 1);
 INSERT INTO alkstore_check_out(worker_id) VALUES ('w') RETURNING worker_id;
 --> w
@@ -21,7 +21,7 @@ INSERT INTO alkstore_check_out(worker_id) VALUES ('w'), ('v'), ('never') RETURNI
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [check-in] check_out: a worker may come back
+-- [check-in] check_out: the worker can check in again afterwards
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 INSERT INTO alkstore_check_out(worker_id) VALUES ('w') RETURNING worker_id;
 --> w
@@ -31,6 +31,6 @@ SELECT * FROM alkstore_workers;
 SELECT workers FROM alkstore_activity;
 --> 1
 
--- [name] check_out: worker_id is a name
+-- [name] check_out: worker_id must be a valid name
 INSERT INTO alkstore_check_out(worker_id) VALUES ('');
 --! AK001 invalid_name: worker_id

@@ -1,4 +1,4 @@
--- [streams] consumers: where each one is, and what it has still to read
+-- [streams] consumers shows the offset and the unread events of each consumer
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'behind'), ('s', 'done'), ('empty', 'c');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('t', '2');
@@ -12,7 +12,7 @@ FROM alkstore_consumers c LEFT JOIN alkstore_events e USING (event_offset) ORDER
 --> s|behind|1|1000000020|2|1000000020
 --> s|done|4|1000000020|0|NULL
 
--- [streams] consumers: its columns, in order
+-- [streams] consumers has the documented columns, in order
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 SELECT group_concat(name, ', ') FROM (SELECT name FROM pragma_table_info('alkstore_consumers') ORDER BY cid);
 --> stream, consumer, event_offset, saved_at, lag, oldest_unread_at

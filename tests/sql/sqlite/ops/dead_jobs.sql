@@ -1,12 +1,12 @@
 -- alkstore_dead_jobs
 
--- [dead-move] the columns of dead_jobs are those of jobs
+-- [dead-move] dead_jobs has the same columns as jobs
 SELECT cid, name FROM pragma_table_info('alkstore_dead_jobs') EXCEPT SELECT cid, name FROM pragma_table_info('alkstore_jobs');
 --> (no rows)
 SELECT (SELECT count(*) FROM pragma_table_info('alkstore_dead_jobs')), (SELECT count(*) FROM pragma_table_info('alkstore_jobs'));
 --> 23|23
 
--- [dead-move] dead_jobs shows the dead of all queues, with last_error and died_at, and nobody else
+-- [dead-move] dead_jobs shows only dead jobs, from all queues, with last_error and died_at
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
 INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('p', 1, 1, 'boom');

@@ -1,22 +1,22 @@
 -- alkstore_doctor; the clock of these tests is itself a trouble. The remedies in the shell: tests/python/sql/sqlite/test_doctor.py
 
--- [doctor] the columns of doctor, in order
+-- [doctor] doctor has the documented columns, in order
 SELECT group_concat(name, ', ') FROM (SELECT name FROM pragma_table_info('alkstore_doctor') ORDER BY cid);
 --> severity, finding, subject, detail, remedy
 
--- [doctor] no row where all is well
+-- [doctor] a healthy database has no findings
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', NULL), ('q', '2', 9999);
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 60s', 'q', '1');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] a minute is no trouble
+-- [doctor] jobs that have been ready for only a minute are not reported
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 UPDATE test_clock SET now = now + 60;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] no worker is a warning where none has ever checked in
+-- [doctor] no worker: a warning if no worker has ever checked in
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'p', 1);
 UPDATE test_clock SET now = now + 61;
@@ -35,14 +35,14 @@ INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('v', 'p', 0), 
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> critical|stuck worker|w|the worker is running, but cannot start jobs|SELECT * FROM alkstore_jobs WHERE worker_id = 'w';  -- read the log of this worker, and restart it
 
--- [doctor] a worker that has checked in has five minutes
+-- [doctor] if a worker has checked in, jobs that have been ready for only five minutes are not reported
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 UPDATE test_clock SET now = now + 300;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] no worker is critical where one has checked in before
+-- [doctor] no worker: critical if a worker has checked in before
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 UPDATE test_clock SET now = now + 61;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
@@ -50,7 +50,7 @@ INSERT INTO alkstore_check_out(worker_id) VALUES ('w');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> critical|no worker|q|61 seconds without a worker: 2 jobs are ready to run|-- start a worker:  alkstore work q --exec …
 
--- [doctor] falls behind: ready for over five minutes though a worker is there
+-- [doctor] falls behind: jobs have been ready for over five minutes although a worker is running
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('p', '2'), ('p', '3'), ('q', '1'), ('q', '2');
 UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
@@ -59,7 +59,7 @@ SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|falls behind|p|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
 --> warning|falls behind|q|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
 
--- [doctor] paused: with jobs that have been ready for over an hour
+-- [doctor] paused: a paused queue has jobs that have been ready for over an hour
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 UPDATE test_clock SET now = now + 3600;
@@ -72,12 +72,12 @@ INSERT INTO alkstore_resume(queue) VALUES ('q');
 SELECT severity, finding FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|no worker
 
--- [doctor] a run_at in the past makes no job late
+-- [doctor] a new job with a run_at in the past is not reported as late
 INSERT INTO alkstore_enqueue(queue, payload, run_at) VALUES ('q', '1', 0);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] lost workers: claims that have lapsed, and whose
+-- [doctor] lost workers: lapsed claims are reported with their workers
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 2);
@@ -85,7 +85,7 @@ UPDATE test_clock SET now = now + 11;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|lost workers|q|1 second since a lease expired: v, w did not finish 3 jobs|-- start a worker, which will claim these jobs again:  alkstore work q --exec …
 
--- [doctor] a job that is claimed again after a lapse is no trouble
+-- [doctor] a job that is claimed again after one lapse is not reported
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 11;
@@ -93,7 +93,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] deadly job: two claims have lapsed without a word from a worker
+-- [doctor] deadly job: a job is reported after two of its claims have lapsed
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10), ('q', '4', 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 3);
 UPDATE test_clock SET now = now + 11;
@@ -107,7 +107,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'u');
 SELECT detail FROM alkstore_doctor WHERE finding = 'deadly job';
 --> job 1 was claimed 3 times with no result and may be crashing its worker (last claimed by u)
 
--- [doctor] long job: in one pair of hands for over an hour, and after it the next
+-- [doctor] long job: of the jobs that have been running for over an hour, the oldest is reported
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '1'), ('o', '2');
 INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('o', 'w');
 INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('__alkstore_outbox_o', 1, 1, 9999);
@@ -124,7 +124,7 @@ INSERT INTO alkstore_cancel(outbox, job_id) VALUES (substr('__alkstore_outbox_o'
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> 60 minutes running: job 2 is still being processed by v
 
--- [doctor] what waits for a sweep is no trouble for a minute
+-- [doctor] jobs that have been due for a sweep for only a minute are not reported
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 1);
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('p', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
@@ -133,7 +133,7 @@ UPDATE test_clock SET now = now + 61;
 SELECT finding FROM alkstore_doctor WHERE finding IN ('unswept', 'unpruned');
 --> (no rows)
 
--- [doctor] unswept, unpruned: expired jobs, and dead ones past their retention, for over a minute
+-- [doctor] unswept, unpruned: jobs are over a minute past their expiry or their dead-letter retention
 INSERT INTO alkstore_enqueue(queue, outbox, payload, expires_s, dead_letter_retention_s) VALUES
   ('q', NULL, '1', 1, NULL), (NULL, 'o', '1', 1, NULL), ('p', NULL, '1', NULL, 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
@@ -149,7 +149,7 @@ SELECT finding, subject, detail FROM alkstore_doctor WHERE finding <> 'wrong clo
 --> dead letters|__alkstore_outbox_o|1 dead job, with the error: expired
 --> dead letters|q|1 dead job, with the error: expired
 
--- [doctor] dead letters: how many, and the commonest error; none is touched before somebody decides
+-- [doctor] dead letters: the count and the most common error are reported, and the remedy only suggests changes
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3'), ('q', '4');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
 INSERT INTO alkstore_fail(queue, job_id, attempt, error)
@@ -168,7 +168,7 @@ VALUES ('q', 1, 1, '550 1041 9:30 a@b.de'), ('q', 2, 1, '550 8f14e 10:31 c@d.de'
 SELECT detail FROM alkstore_doctor WHERE finding = 'dead letters';
 --> 3 dead jobs, 2 with an error like: 550 1041 9:30 a@b.de
 
--- [doctor] overdue schedule: a boundary is past for over a minute
+-- [doctor] overdue schedule: a run is over a minute late
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 11s', 'q', '1');
 UPDATE test_clock SET now = now + 71;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
@@ -177,7 +177,7 @@ INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] overdue schedule: who leads, or led last
+-- [doctor] overdue schedule: the finding names the current or last leader
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 71;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('r', 1);
@@ -187,7 +187,7 @@ UPDATE test_clock SET now = now + 2;
 SELECT detail FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> 63 seconds overdue: no scheduler is running (the last leader was r)
 
--- [doctor] failing schedule: with its error
+-- [doctor] failing schedule: the finding includes the error
 CREATE TEMP TRIGGER full_disk BEFORE INSERT ON __alkstore_job_2 BEGIN SELECT RAISE(ABORT, 'full'); END;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 13;
@@ -201,7 +201,7 @@ INSERT INTO alkstore_fire_schedules(name) VALUES ('s');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] an event that is an hour old is no trouble, however long the consumer had nothing to do
+-- [doctor] an event that has been unread for only an hour is not reported, however long the consumer was idle before
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 UPDATE test_clock SET now = now + 9999;
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
@@ -209,7 +209,7 @@ UPDATE test_clock SET now = now + 3600;
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
--- [doctor] idle consumer: something to read for over an hour, and nothing saved
+-- [doctor] idle consumer: an event has been unread for over an hour, and no offset was saved
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c'), ('s', 'reads'), ('s', 'b');
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2');
 UPDATE test_clock SET now = now + 1;
@@ -219,7 +219,7 @@ INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'r
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> notice|idle consumer|s|60 minutes idle: c has 2 unread events, b has 1 unread event|SELECT * FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer FROM alkstore_consumers WHERE stream = 's' AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;
 
--- [doctor] a name is quoted in a statement, on one line, and in a comment
+-- [doctor] remedies quote names on one line, both in statements and in comments
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES
   ('a b', '1', NULL), ('x' || char(10) || '''; SELECT 1; --', '1', 1), ('x''\y%plain', '1', 1), ('%quoted', '1', 1), ('é🫨', '1', 1),
   ('x' || char(12288) || 'y', '1', 1), ('z' || char(917569), '1', 1);
@@ -235,14 +235,14 @@ SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES (CAST(X'7AF3A08181' AS TEXT));
 --> INSERT INTO alkstore_sweep_expired(queue) VALUES ('é🫨');
 
--- [doctor] a name is no option of a command
+-- [doctor] a name in a suggested command cannot be mistaken for an option
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('--exec=x', '1'), ('a/b', '1');
 UPDATE test_clock SET now = now + 61;
 SELECT remedy FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> -- start a worker:  alkstore work --outbox --exec … -- '--exec=x'
 --> -- start a worker:  alkstore work a/b --outbox --exec …
 
--- [doctor] to look writes nothing
+-- [doctor] reading doctor writes nothing
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 1);
 UPDATE test_clock SET now = now + 62;
 CREATE TABLE before AS SELECT total_changes() AS changes;

@@ -1,6 +1,6 @@
 -- alkstore_jobs
 
--- [get-job] the columns of jobs, in order
+-- [get-job] jobs has the documented columns, in order
 SELECT name FROM pragma_table_info('alkstore_jobs') ORDER BY cid;
 --> job_id
 --> queue
@@ -26,7 +26,7 @@ SELECT name FROM pragma_table_info('alkstore_jobs') ORDER BY cid;
 --> unique_key
 --> serial_key
 
--- [get-job] one job has the columns of jobs
+-- [get-job] looking up one job returns the columns of jobs
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 SELECT * FROM alkstore_jobs WHERE queue = 'q' AND job_id = 1;
 --> 1|q|pending|1|0|0|3|300|5|NULL|NULL|1000000000|1000000000|NULL|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL
@@ -49,14 +49,14 @@ SELECT job_id, queue, state FROM alkstore_jobs ORDER BY job_id;
 --> 6|q|processing
 --> 7|q|processing
 
--- [get-job] jobs shows a lapsed claim without attempts left as it is until a claim buries it
+-- [get-job] jobs shows an exhausted job as processing until a claim dead-letters it
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 301;
 SELECT state, worker_id, last_error FROM alkstore_jobs;
 --> processing|w|NULL
 
--- [get-job] to look at jobs writes nothing
+-- [get-job] reading jobs writes nothing
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 CREATE TABLE before AS SELECT total_changes() AS changes;
 SELECT count(*) FROM alkstore_jobs;
@@ -64,7 +64,7 @@ SELECT count(*) FROM alkstore_jobs;
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [condition] what each job is, at its instants and a second later
+-- [condition] condition changes at run_at, and one second after claim_expires_at or expires_at
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s, priority, expires_s)
 VALUES ('q', '1', 10, 9, NULL), ('q', '2', 10, 9, NULL), ('q', '3', 99, 9, 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
@@ -86,7 +86,7 @@ SELECT job_id, group_concat(condition, ' ') FROM (SELECT * FROM seen ORDER BY jo
 --> 7|delayed delayed ready
 --> 8|delayed delayed expired
 
--- [condition] a claim takes what is ready or lapsed
+-- [condition] a claim returns the jobs whose condition is ready or lapsed
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s, priority, expires_s)
 VALUES ('q', '1', 10, 9, NULL), ('q', '2', 10, 9, NULL), ('q', '3', 99, 9, 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);

@@ -1,4 +1,4 @@
--- [lock] locks: its columns, in order
+-- [lock] locks has the documented columns, in order
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'a', 60);
 SELECT name FROM pragma_table_info('alkstore_locks') ORDER BY cid;
 --> name
@@ -6,7 +6,7 @@ SELECT name FROM pragma_table_info('alkstore_locks') ORDER BY cid;
 --> acquired_at
 --> expires_at
 
--- [lock] locks: those held now, the leadership among them
+-- [lock] locks shows the locks that are held now, including the scheduler leader's
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('short', 'a', 10), ('long', 'b', 60), ('released', 'c', 60);
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('d', 10);
 INSERT INTO alkstore_release_lock(name, owner) VALUES ('released', 'c');

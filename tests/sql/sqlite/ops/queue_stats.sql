@@ -1,6 +1,6 @@
 -- alkstore_queue_stats
 
--- [queue-stats] the columns of queue_stats, in order
+-- [queue-stats] queue_stats has the documented columns, in order
 SELECT name FROM pragma_table_info('alkstore_queue_stats') ORDER BY cid;
 --> queue
 --> ready
@@ -13,11 +13,11 @@ SELECT name FROM pragma_table_info('alkstore_queue_stats') ORDER BY cid;
 --> waiting
 --> paused
 
--- [queue-stats] no row where there is no job
+-- [queue-stats] a queue without jobs has no row
 SELECT * FROM alkstore_queue_stats;
 --> (no rows)
 
--- [queue-stats] each job counts once, and the oldest ready one is told
+-- [queue-stats] each job is counted once, and the oldest ready job is reported
 -- Jobs of each kind, and of each kind past their expiry, in numbers that tell them apart.
 INSERT INTO alkstore_enqueue(queue, payload, priority, visibility_timeout_s, expires_s) VALUES
   ('q', '1', 9, 100, NULL), ('q', '2', 9, 100, NULL),
@@ -41,7 +41,7 @@ SELECT * FROM alkstore_queue_stats ORDER BY queue;
 --> p|0|1|0|0|0|0|NULL|0|0
 --> q|5|7|2|3|4|6|1000000005|0|0
 
--- [queue-stats] the live jobs add up
+-- [queue-stats] the counts by condition add up to the number of live jobs
 INSERT INTO alkstore_enqueue(queue, payload, priority, visibility_timeout_s, expires_s, delay_s) VALUES
   ('q', '1', 9, 100, NULL, NULL), ('q', '2', 9, 99, NULL, NULL), ('q', '3', 9, 100, 99, NULL), ('q', '4', 9, 99, 99, NULL),
   ('q', '5', 0, NULL, NULL, NULL), ('q', '6', 0, NULL, 99, NULL), ('q', '7', 0, NULL, NULL, 101), ('q', '8', 0, NULL, 99, 101);
@@ -50,7 +50,7 @@ UPDATE test_clock SET now = now + 100;
 SELECT ready + delayed + processing + lapsed + expired FROM alkstore_queue_stats;
 --> 8
 
--- [queue-stats] a lapsed job is lapsed until a claim takes it
+-- [queue-stats] a job is counted as lapsed until it is claimed again
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 102)
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) SELECT 'q', '1', 10 FROM n;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 102);
@@ -59,7 +59,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT ready, processing, lapsed FROM alkstore_queue_stats;
 --> 0|1|101
 
--- [queue-stats] to look writes nothing
+-- [queue-stats] reading queue_stats writes nothing
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 CREATE TABLE before AS SELECT total_changes() AS changes;
 SELECT count(*) FROM alkstore_queue_stats;

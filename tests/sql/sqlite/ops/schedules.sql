@@ -1,4 +1,4 @@
--- [schedule] schedules: its columns, in order
+-- [schedule] schedules has the documented columns, in order
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 90m', 'q', '1');
 SELECT name FROM pragma_table_info('alkstore_schedules') ORDER BY cid;
 --> name
@@ -14,7 +14,7 @@ SELECT name FROM pragma_table_info('alkstore_schedules') ORDER BY cid;
 --> unique_key
 --> serial_key
 
--- [schedule] schedules: every schedule with its next boundary
+-- [schedule] schedules shows every schedule with its next run time
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s)
 VALUES ('s', '@every 90m', 'q', '{"a":1}', 7, 5, 60);
 UPDATE test_clock SET now = now + 3;

@@ -1,4 +1,4 @@
--- [streams] streams: those that hold events, with the first and the last one
+-- [streams] streams shows each stream that has events, with its first and last event
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('b', '2'), ('gone', '3');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '4'), ('s', '5'), ('S', '6');
@@ -11,7 +11,7 @@ ORDER BY s.stream;
 --> b|2|2|1000000000|1000000000
 --> s|1|5|1000000000|1000000010
 
--- [streams] streams: its columns, in order
+-- [streams] streams has the documented columns, in order
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
 SELECT group_concat(name, ', ') FROM (SELECT name FROM pragma_table_info('alkstore_streams') ORDER BY cid);
 --> stream, first_offset, last_offset, first_published_at, last_published_at

@@ -6,12 +6,12 @@ INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '{"b":1, "a":[1.0]
 SELECT job_id, queue, payload, state FROM alkstore_jobs;
 --> 1|__alkstore_outbox_mail|{"b":1, "a":[1.0]}|pending
 
--- [outbox] a message has the default stamps
+-- [outbox] a message has the default job options
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1');
 SELECT visibility_timeout_s, max_attempts, backoff_base_s, dead_letter_retention_s FROM alkstore_jobs;
 --> 300|3|5|NULL
 
--- [outbox] stamps cannot be given with an outbox
+-- [outbox] visibility timeout, backoff and retention options are rejected for an outbox
 INSERT INTO alkstore_enqueue(outbox, payload, visibility_timeout_s) VALUES ('mail', '1', 60);
 --! AK003
 INSERT INTO alkstore_enqueue(outbox, payload, backoff_base_s) VALUES ('mail', '1', 60);
@@ -28,7 +28,7 @@ SELECT run_at, priority, expires_at, max_attempts FROM alkstore_jobs ORDER BY jo
 --> 1000000007|-2|1000000060|9
 --> 1000000050|0|NULL|3
 
--- [outbox] outboxes and queues of one name share no job
+-- [outbox] an outbox and a queue with the same name share no jobs
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1'), ('post', '2');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('mail', '3');
 INSERT INTO alkstore_claim(outbox, worker_id, n) VALUES ('mail', 'w', 9);
@@ -38,14 +38,14 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('mail', 'w', 9);
 SELECT job_id, queue FROM alkstore_claimed;
 --> 3|mail
 
--- [outbox] messages come in the order of jobs
+-- [outbox] messages are claimed in the same order as jobs
 INSERT INTO alkstore_enqueue(outbox, payload, priority) VALUES ('mail', '1', 0), ('mail', '2', 1);
 INSERT INTO alkstore_claim(outbox, worker_id, n) VALUES ('mail', 'w', 9);
 SELECT payload FROM alkstore_claimed;
 --> 2
 --> 1
 
--- [outbox] a claim is settled by the queue's calls, with the queue that the claim returned
+-- [outbox] a message is settled like a job, under the queue name that the claim returned
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1'), ('mail', '2'), ('mail', '3'), ('mail', '4'), ('mail', '5');
 INSERT INTO alkstore_claim(outbox, worker_id, n) VALUES ('mail', 'w', 5);
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('__alkstore_outbox_mail', 1, 1) RETURNING job_id;
@@ -73,7 +73,7 @@ SELECT job_id, state, last_error FROM alkstore_jobs WHERE queue = '__alkstore_ou
 SELECT job_id FROM alkstore_jobs WHERE queue = '__alkstore_outbox_post' AND job_id = 1;
 --> (no rows)
 
--- [outbox] the queue behind an outbox is refused by enqueue, claim, cancel and sweep_expired
+-- [outbox] the queue behind an outbox is rejected by enqueue, claim, cancel and sweep_expired
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1');
 CREATE TABLE before AS SELECT * FROM __alkstore_job_2;
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('__alkstore_outbox_mail', '1');
@@ -100,7 +100,7 @@ INSERT INTO alkstore_cancel(outbox, job_id) VALUES ('mail', 2), ('mail', 1) RETU
 SELECT job_id, state FROM alkstore_jobs;
 --> 1|dead
 
--- [outbox] a sweep buries what is past its expiry, of its own outbox
+-- [outbox] a sweep dead-letters only the expired messages of its own outbox
 INSERT INTO alkstore_enqueue(outbox, payload, expires_s) VALUES ('mail', '1', 5), ('post', '2', 5);
 UPDATE test_clock SET now = now + 6;
 INSERT INTO alkstore_sweep_expired(outbox) VALUES ('mail');
@@ -110,7 +110,7 @@ SELECT job_id, state, last_error FROM alkstore_jobs ORDER BY job_id;
 --> 1|dead|expired
 --> 2|pending|NULL
 
--- [outbox] queue and outbox together are refused
+-- [outbox] queue and outbox together are rejected
 INSERT INTO alkstore_enqueue(queue, outbox, payload) VALUES ('q', 'mail', '1');
 --! AK003
 INSERT INTO alkstore_claim(queue, outbox, worker_id) VALUES ('q', 'mail', 'w');
@@ -122,7 +122,7 @@ INSERT INTO alkstore_sweep_expired(queue, outbox) VALUES ('q', 'mail');
 SELECT count(*) FROM alkstore_jobs;
 --> 0
 
--- [name] an outbox has at most 237 bytes
+-- [name] an outbox name has at most 237 bytes
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES (printf('%.237c', 'x'), '1') RETURNING job_id;
 --> 1
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES (printf('%.238c', 'x'), '1');
@@ -132,7 +132,7 @@ INSERT INTO alkstore_enqueue(outbox, payload) VALUES (replace(printf('%.118c', '
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES (replace(printf('%.119c', 'x'), 'x', 'é'), '1');
 --! AK001
 
--- [name] every outbox call refuses an empty and a reserved outbox
+-- [name] every outbox call rejects an empty or reserved outbox name
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('', '1');
 --! AK001
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('__alkstore_x', '1');
@@ -150,13 +150,13 @@ INSERT INTO alkstore_sweep_expired(outbox) VALUES ('');
 INSERT INTO alkstore_sweep_expired(outbox) VALUES ('__alkstore_x');
 --! AK001
 
--- [refusals] a wrong outbox is refused also where there is no such message
+-- [refusals] an invalid outbox name is rejected even if the message does not exist
 INSERT INTO alkstore_cancel(outbox, job_id) VALUES ('', 99);
 --! AK001
 INSERT INTO alkstore_cancel(outbox, job_id) VALUES ('mail', 99) RETURNING job_id;
 --> (no rows)
 
--- [refusals] outbox: a wrong payload, option and worker are told apart
+-- [refusals] outbox: an invalid payload, option and worker_id each have their own error code
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', 'no json');
 --! AK002
 INSERT INTO alkstore_enqueue(outbox, payload, delay_s) VALUES ('mail', '1', -1);

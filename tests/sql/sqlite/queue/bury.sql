@@ -1,6 +1,6 @@
 -- bury
 
--- [dead-move] a dead job keeps its id, payload, stamps, attempts and instants
+-- [dead-move] a dead job keeps its ID, payload, options, attempts and timestamps
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
   dead_letter_retention_s)
 VALUES ('q', '{"b":1, "a":[1.0,1e2]}', 5, 7, 1000, 5, 60, 9, 77);
@@ -17,7 +17,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('q', 1, 3, 'boo
 SELECT * FROM alkstore_jobs;
 --> 1|q|dead|{"b":1, "a":[1.0,1e2]}|7|3|5|60|9|77|w|1000000000|1000000021|1000001000|1000000030|1000000090|oops|boom|1000000040|1|dead|NULL|NULL
 
--- [dead-move] a dead job is in the dead storage alone, however it died
+-- [dead-move] a dead job is stored only in the dead-letter table, however it died
 -- Four ways to die: fail, retry, sweep and, by a claim, too many lapses.
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, expires_s)
 VALUES ('q', '1', NULL, NULL), ('q', '2', 1, NULL), ('q', '3', NULL, 10), ('q', '4', 1, NULL);
@@ -35,7 +35,7 @@ SELECT job_id, state, last_error FROM alkstore_jobs ORDER BY job_id;
 --> 3|dead|expired
 --> 4|dead|max attempts exceeded
 
--- [dead-move] a move that breaks off leaves the job where it was
+-- [dead-move] an error while a job is being dead-lettered leaves the job unchanged
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, expires_s) VALUES ('q', '1', 1, 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 CREATE TEMP TRIGGER break BEFORE DELETE ON __alkstore_job_2 BEGIN SELECT RAISE(ABORT, 'broken'); END;

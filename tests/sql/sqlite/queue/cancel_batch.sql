@@ -83,7 +83,7 @@ INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
 SELECT * FROM alkstore_cancelled;
 --> 1|1
 
--- [cancel-batch] a parent that was ready cannot be claimed once it is marked
+-- [cancel-batch] a parent that was ready cannot be claimed once it is marked for cancellation
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
@@ -383,7 +383,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
 
--- [cancel-batch] reviving a dead parent removes its mark
+-- [cancel-batch] reviving a dead parent removes its cancellation mark
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);

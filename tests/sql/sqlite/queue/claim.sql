@@ -1,4 +1,4 @@
--- [claim-once] a job is handed out once
+-- [claim-once] a job is returned by only one claim
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'a', 2);
 SELECT payload, worker_id FROM alkstore_claimed;
@@ -11,7 +11,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'c', 2);
 SELECT payload, worker_id FROM alkstore_claimed;
 --> (no rows)
 
--- [claim-once] a claim hands out n jobs at most
+-- [claim-once] a claim returns n jobs at most
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '0', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 20)
@@ -47,7 +47,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT payload FROM alkstore_claimed;
 --> 1
 
--- [claim-ready] a claim still holds at its claim_expires_at
+-- [claim-ready] a claim is still valid at its claim_expires_at
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 60;
@@ -84,7 +84,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT payload FROM alkstore_claimed;
 --> 1
 
--- [claim-ready] a lapsed claim on an expired job is not taken over
+-- [claim-ready] an expired job is not claimed again after its claim lapses
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s, expires_s) VALUES ('q', '1', 10, 11), ('q', '2', 10, 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 UPDATE test_clock SET now = now + 11;
@@ -92,7 +92,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT payload FROM alkstore_claimed;
 --> 1
 
--- [claim-ready] a job without a delay is ready, however far the clock is put back
+-- [claim-ready] a job without a delay is ready, however far the clock moves back
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, run_at)
 VALUES ('q', '1', NULL, NULL), ('q', '2', 0, NULL), ('q', '3', NULL, 999999999), ('q', '4', 1, NULL), ('q', '5', NULL, NULL);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -131,7 +131,7 @@ SELECT payload FROM alkstore_claimed;
 --> 2
 --> 3
 
--- [claim-ready] when the clock steps back, claims that had lapsed hold again
+-- [claim-ready] when the clock steps back, claims that had lapsed are valid again
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 150)
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) SELECT 'q', value, 60 FROM g;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 150);
@@ -178,7 +178,7 @@ SELECT payload, attempt FROM alkstore_claimed;
 SELECT next_due FROM alkstore_next_due;
 --> 1000000005
 
--- [claim-order] the highest priority first
+-- [claim-order] the job with the highest priority is claimed first
 INSERT INTO alkstore_enqueue(queue, payload, priority) VALUES ('q', '0', 0), ('q', '5', 5), ('q', '1', 1), ('q', '9', 9);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
 SELECT priority FROM alkstore_claimed;
@@ -187,7 +187,7 @@ SELECT priority FROM alkstore_claimed;
 --> 1
 --> 0
 
--- [claim-order] priorities rank over all of their range
+-- [claim-order] priorities are ordered correctly over their whole range
 INSERT INTO alkstore_enqueue(queue, payload, priority)
 SELECT 'q', '1', column1 FROM (VALUES (0), (-2147483648), (2147483647), (-1), (-2147483647), (2147483646), (1));
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
@@ -200,7 +200,7 @@ SELECT priority FROM alkstore_claimed;
 --> -2147483647
 --> -2147483648
 
--- [claim-order] then the earliest run_at, then the lowest id
+-- [claim-order] jobs of equal priority are ordered by run_at, then by ID
 INSERT INTO alkstore_enqueue(queue, payload, priority, run_at)
 SELECT 'q', '1', column1, 1000000000 - column2 FROM (VALUES (0, 0), (0, 20), (0, 10), (1, 10), (0, 20), (1, 10), (0, 0));
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
@@ -221,7 +221,7 @@ SELECT value->>'job_id' FROM alkstore_claimed_json, json_each(jobs);
 --> 1
 --> 7
 
--- [claim-order] what a claim writes for many jobs that became due is no costly walk
+-- [claim-order] after a claim has promoted many due jobs, the next claim finds a new job of higher priority
 INSERT INTO alkstore_enqueue(queue, payload, delay_s)
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150) SELECT 'q', i, 1 FROM n;
 UPDATE test_clock SET now = now + 2;
@@ -231,7 +231,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT payload FROM alkstore_claimed;
 --> 9
 
--- [claim-order] the order is the same one job at a time
+-- [claim-order] the order is the same when jobs are claimed one at a time
 INSERT INTO alkstore_enqueue(queue, payload, priority, run_at)
 SELECT 'q', '1', column1, 1000000000 - column2 FROM (VALUES (0, 0), (0, 20), (0, 10), (1, 10), (0, 20), (1, 10), (0, 0));
 INSERT INTO alkstore_claim(queue, worker_id)
@@ -245,7 +245,7 @@ SELECT job_id FROM alkstore_jobs ORDER BY worker_id;
 --> 1
 --> 7
 
--- [claim-order] delayed jobs and lapsed claims rank among the others
+-- [claim-order] due and lapsed jobs are ordered together with the other ready jobs
 INSERT INTO alkstore_enqueue(queue, payload, priority, visibility_timeout_s) VALUES ('q', '"lapsed"', 1, 5);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_enqueue(queue, payload, priority, delay_s)
@@ -265,7 +265,7 @@ SELECT payload FROM alkstore_claimed;
 --> "delayed, of low priority"
 --> "ready, last"
 
--- [claim-order] hundreds that became due at once rank among the others
+-- [claim-order] the order holds when hundreds of jobs become due at once
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 60)
 INSERT INTO alkstore_enqueue(queue, payload, priority, visibility_timeout_s) SELECT 'q', '"lapsed"', value % 5, 10 FROM g;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 60);
@@ -283,7 +283,7 @@ SELECT count(*), sum(worker_id = CAST((position - 1) / 7 AS TEXT)) FROM (
   FROM alkstore_jobs WHERE expires_at IS NULL);
 --> 260|260
 
--- [claim-order] six of 2,000, the statistics being fresh
+-- [claim-order] after ANALYZE, a claim returns the first six of 2,000 jobs in order
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 2000)
 INSERT INTO alkstore_enqueue(queue, payload, priority, run_at)
 SELECT 'q', '1', value * 37 % 101, 1000000000 - value * 41 % 103 FROM g;
@@ -294,7 +294,7 @@ SELECT count(*), sum(c.job_id = j.job_id) FROM
   (SELECT job_id, row_number() OVER (ORDER BY priority DESC, run_at, job_id) AS position FROM alkstore_jobs) j USING (position);
 --> 6|6
 
--- [claim-order] a retried job ranks by its new run_at, a released one by its old
+-- [claim-order] a retried job is ordered by its new run_at, and a released job by its old one
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 UPDATE test_clock SET now = now + 10;
@@ -327,7 +327,7 @@ SELECT * FROM __alkstore_job_2 EXCEPT SELECT * FROM before_calls;
 SELECT count(*) FROM __alkstore_job_2;
 --> 4
 
--- [claim-n] NULL and no n are one
+-- [claim-n] n is 1 if it is NULL or omitted
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', NULL);
 SELECT payload FROM alkstore_claimed;
@@ -339,7 +339,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 5);
 SELECT payload FROM alkstore_claimed;
 --> 3
 
--- [claim-n] n has 64 bits
+-- [claim-n] n can be a 64-bit integer
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('due', '4', 1), ('due', '5', 1), ('due', '6', 1);
 UPDATE test_clock SET now = now + 1;
@@ -354,7 +354,7 @@ SELECT payload FROM alkstore_claimed;
 --> 5
 --> 6
 
--- [claim-n] what is no whole number is refused
+-- [claim-n] an n that is not a whole number is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1.5);
 --! AK003 invalid_option: n
@@ -369,7 +369,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 92233720368547
 SELECT state FROM alkstore_jobs;
 --> pending
 
--- [claim-n] no row when nothing is ready
+-- [claim-n] a claim returns no rows if no job is ready
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', 1), ('other', '2', 0);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9) RETURNING (SELECT jobs FROM alkstore_claimed_json);
 --> []
@@ -378,7 +378,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('empty', 'w', 9) RETURNI
 SELECT * FROM alkstore_claimed;
 --> (no rows)
 
--- [claim-stamps] the columns of a claim
+-- [claim-stamps] a claim returns the documented columns
 SELECT group_concat(name, ' ') FROM pragma_table_info('alkstore_claimed');
 --> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt limited
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
@@ -386,7 +386,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT group_concat(job.key, ' ') FROM alkstore_claimed_json, json_each(jobs) jobs, json_each(jobs.value) job;
 --> job_id queue payload attempt claim_expires_at priority max_attempts worker_id claimed_at run_at expires_at created_at alone serial_key counted_attempt limited
 
--- [claim-stamps] a claim returns the job as claimed
+-- [claim-stamps] a claim returns the job's values after the claim
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s)
 VALUES ('q', '{"a": 1}', 5, 2, 900, 4, 60);
 UPDATE test_clock SET now = now + 10;
@@ -395,21 +395,21 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT
 SELECT * FROM alkstore_claimed;
 --> 1|q|{"a": 1}|1|1000000070|2|4|w|1000000010|1000000005|1000000900|1000000000|0|NULL|1|0
 
--- [claim-stamps] the job is processing, its attempt counted
+-- [claim-stamps] a claimed job is processing, and its attempt is counted
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT state, attempts, worker_id, claimed_at, claim_expires_at, released FROM alkstore_jobs;
 --> processing|1|w|1000000010|1000000070|0
 
--- [claim-stamps] each job runs out by its own visibility_timeout_s
+-- [claim-stamps] each job's deadline follows from its own visibility_timeout_s
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 1), ('q', '2', 2147483647);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 SELECT payload, claim_expires_at FROM alkstore_claimed;
 --> 1|1000000001
 --> 2|3147483647
 
--- [claim-stamps] attempt numbers go on past 2^31
+-- [claim-stamps] attempt numbers can exceed 2^31
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2147483647);
 UPDATE __alkstore_job_2 SET attempts = 2147483646;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -460,7 +460,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT attempt, counted_attempt FROM alkstore_claimed;
 --> 2|1
 
--- [counted-attempt] an outbox claim has the column too
+-- [counted-attempt] an outbox claim also returns counted_attempt
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1');
 INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('mail', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('__alkstore_outbox_mail', 1, 1);
@@ -468,14 +468,14 @@ INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('mail', 'w');
 SELECT attempt, counted_attempt FROM alkstore_claimed;
 --> 2|1
 
--- [reclaim] a lapse changes nothing
+-- [reclaim] the stored job does not change when its claim lapses
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 61;
 SELECT state, attempts, worker_id, claimed_at, claim_expires_at, last_error FROM alkstore_jobs;
 --> processing|1|w|1000000000|1000000060|NULL
 
--- [reclaim] taking over a lapsed claim costs an attempt
+-- [reclaim] claiming a lapsed job again uses an attempt
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 61;
@@ -483,7 +483,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT payload, attempt, worker_id, claimed_at, claim_expires_at, run_at FROM alkstore_claimed;
 --> 1|2|v|1000000061|1000000121|1000000000
 
--- [reclaim] the same worker's name makes no difference
+-- [reclaim] claiming a lapsed job again under the same worker_id also uses an attempt
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 UPDATE test_clock SET now = now + 61;
@@ -491,7 +491,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT payload, attempt, worker_id FROM alkstore_claimed;
 --> 1|2|v
 
--- [alone] on its last attempt after a lapse a job is handed out alone
+-- [alone] a job on its last attempt after a lapse is claimed with no other job
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s) VALUES ('q', '1', 2, 10), ('q', '2', 2, 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 UPDATE test_clock SET now = now + 11;
@@ -507,7 +507,7 @@ SELECT payload, alone FROM alkstore_claimed;
 --> 3|0
 --> 4|0
 
--- [alone] it has its place in the order, and others before it come without it
+-- [alone] a job that must run alone keeps its place in claim order, and earlier jobs are claimed without it
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s) VALUES ('q', '1', 2, 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 11;
@@ -520,7 +520,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT payload, alone FROM alkstore_claimed;
 --> 1|1
 
--- [alone] neither a lapse alone makes it so, nor a last attempt
+-- [alone] a job must run alone only if it has both lapsed and reached its last attempt
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s) VALUES ('q', '1', NULL, 10), ('q', '2', 2, NULL);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('q', 2, 1, 11);
@@ -530,7 +530,7 @@ SELECT payload, attempt, alone FROM alkstore_claimed;
 --> 1|2|0
 --> 2|2|0
 
--- [alone] neither retry nor release makes up for a lapse
+-- [alone] a job that has lapsed must run its last attempt alone, even after a retry or a release
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 11;
@@ -547,7 +547,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT payload, attempt, alone FROM alkstore_claimed;
 --> 1|4|1
 
--- [alone] one that has expired holds nobody up
+-- [alone] an expired job that would run alone does not block other jobs
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s, expires_s) VALUES ('q', '1', 2, 10, 20);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 11;
@@ -560,7 +560,7 @@ SELECT payload FROM alkstore_claimed;
 --> 2
 --> 3
 
--- [exhausted] a spent job does not stand in the way
+-- [exhausted] a job without attempts left does not block other jobs
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, priority) VALUES ('q', '1', 1, 9);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 301;
@@ -575,7 +575,7 @@ SELECT payload, state, last_error FROM alkstore_jobs ORDER BY job_id;
 --> 1|dead|max attempts exceeded
 --> 2|processing|NULL
 
--- [exhausted] not while the claim still holds
+-- [exhausted] a job on its last attempt is not dead-lettered while its claim is valid
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s) VALUES ('q', '1', 1, 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 60;
@@ -585,7 +585,7 @@ SELECT count(*) FROM alkstore_claimed;
 SELECT state FROM alkstore_jobs;
 --> processing
 
--- [exhausted] a second after its claim_expires_at a claim buries it, though it hands out nothing
+-- [exhausted] one second after its last deadline, a job is dead-lettered even by a claim that returns nothing
 INSERT INTO alkstore_enqueue(queue, payload, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
   dead_letter_retention_s)
 VALUES ('q', '{"b":1, "a":1e2}', 2, 900, 1, 60, 7, 8);
@@ -613,7 +613,7 @@ SELECT attempt FROM alkstore_claimed;
 SELECT state, attempts, last_error FROM alkstore_jobs;
 --> dead|3|max attempts exceeded
 
--- [exhausted] released claims do not count
+-- [exhausted] released claims do not use up a job's attempts
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s) VALUES ('q', '1', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
@@ -635,7 +635,7 @@ SELECT attempt FROM alkstore_claimed;
 SELECT state, attempts, released, last_error FROM alkstore_jobs;
 --> dead|4|2|max attempts exceeded
 
--- [exhausted] one claim buries them all
+-- [exhausted] one claim dead-letters many exhausted jobs
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 150)
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', value, 1 FROM g;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 150);
@@ -648,7 +648,7 @@ SELECT state, last_error, count(*) FROM alkstore_jobs GROUP BY 1, 2 ORDER BY 1;
 --> dead|max attempts exceeded|150
 --> processing|NULL|1
 
--- [exhausted] a job that is past its expires_at too is buried by the claim
+-- [exhausted] a claim dead-letters an exhausted job that has also expired
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, visibility_timeout_s, expires_s) VALUES ('q', '1', 1, 10, 5);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 11;

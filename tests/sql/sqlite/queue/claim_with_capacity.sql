@@ -26,7 +26,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n) VALUES ('q', 'w', 
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> NULL|NULL
 
--- [claim-capacity] jobs that may wait are claimed beyond the capacity
+-- [claim-capacity] jobs that can be prefetched are claimed beyond the capacity
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', 'u');
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2), ('q', '1', 2);
@@ -37,7 +37,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity, idle) VA
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 5|NULL
 
--- [claim-capacity] the batch ends before a job with one attempt that exceeds the capacity
+-- [claim-capacity] a claim stops before a job with one attempt that exceeds the capacity
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
@@ -55,7 +55,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 4,5|NULL
 
--- [claim-capacity] the batch ends before a job with a serial_key that exceeds the capacity
+-- [claim-capacity] a claim stops before a job with a serial_key that exceeds the capacity
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 'a');
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 'b');
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 'c');
@@ -70,7 +70,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 3,4|NULL
 
--- [claim-capacity] jobs that may wait count toward the capacity
+-- [claim-capacity] jobs that can be prefetched count toward the capacity
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES ('q', 'w', 9, 2)
@@ -90,13 +90,13 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> NULL|NULL
 
--- [claim-capacity] a capacity above n does not enlarge the batch
+-- [claim-capacity] a claim returns at most n jobs, even with a higher capacity
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1), ('q', '1', 1), ('q', '1', 1);
 INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES ('q', 'w', 2, 2147483647)
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 1,2|NULL
 
--- [claim-capacity] the batch follows claim order
+-- [claim-capacity] jobs are returned in claim order
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, priority) VALUES ('q', '1', 1, 1);
 INSERT INTO alkstore_enqueue(queue, payload, priority) VALUES ('q', '1', 2);
@@ -105,7 +105,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 4,3|capacity
 
--- [claim-capacity] jobs that have become due or lapsed take their place in the batch
+-- [claim-capacity] jobs that have become due or lapsed take their place in claim order
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, delay_s, priority) VALUES ('q', '1', 1, 2, 1);
@@ -134,7 +134,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 3|capacity
 
--- [claim-capacity] an expired job does not end the batch
+-- [claim-capacity] an expired job does not stop the claim
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, expires_s) VALUES ('q', '1', 1, 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
@@ -143,7 +143,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 1,3|NULL
 
--- [claim-capacity] a job behind its serial_key neither uses capacity nor ends the batch
+-- [claim-capacity] a job behind its serial_key neither uses capacity nor stops the claim
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 'a'), ('q', '1', 'a'), ('q', '1', 'a');
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 'b'), ('q', '1', 'b');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
@@ -209,7 +209,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, idle) VALUES ('q',
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 2|NULL
 
--- [claim-capacity] the batch ends before a job that must run alone, even for an idle worker
+-- [claim-capacity] a claim stops before a job that must run alone, even for an idle worker
 -- After the lapse, job 1 has one attempt left and must run alone.
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
@@ -408,7 +408,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n) VALUES ('q', '__al
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 1|NULL
 
--- [scope] the jobs and limits of another queue do not end the batch
+-- [scope] the jobs and limits of another queue do not stop the claim
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, priority) VALUES ('other', '1', 1, 1);
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('other', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');

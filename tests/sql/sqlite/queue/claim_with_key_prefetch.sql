@@ -49,7 +49,7 @@ INSERT INTO alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity) VALU
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> 1|NULL
 
--- [claim-key-prefetch] both calls share their request numbers
+-- [claim-key-prefetch] claim_with_key_prefetch and claim_with_capacity share their request numbers
 INSERT INTO alkstore_enqueue(queue, payload, serial_key, max_attempts) VALUES ('q', '1', 'a', 3);
 INSERT INTO alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity, instance, request) VALUES ('q', 'w', 9, 0, 'i', 1)
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);

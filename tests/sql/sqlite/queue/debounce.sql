@@ -169,7 +169,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
 SELECT job_id, payload, priority FROM alkstore_dead_jobs;
 --> 2|3|4
 
--- [debounce] a sweep passes the turn over several expired jobs
+-- [debounce] a sweep of several expired jobs unblocks the next job of their key
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s, expires_s) VALUES ('q', '1', 'u', 'debounce=u', 0, 5);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
@@ -192,7 +192,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 3
 
--- [debounce] an enqueue takes over the turn of an expired duplicate
+-- [debounce] a new job takes the place of an expired duplicate in its key's order
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s, expires_s) VALUES ('q', '1', 'u', 'debounce=u', 0, 1);
 UPDATE test_clock SET now = now + 2;
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s) VALUES ('q', '2', 'u', 'debounce=u', 1);

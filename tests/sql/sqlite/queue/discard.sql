@@ -1,6 +1,6 @@
 -- alkstore_discard
 
--- [discard] a dead job is deleted, and no other
+-- [discard] discard deletes the given dead job, and no other job
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '"' || hex(zeroblob(5000)) || '"'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1), ('q', 2, 1);
@@ -12,7 +12,7 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 SELECT count(*) FROM __alkstore_payload;
 --> 0
 
--- [discard] another queue's, a discarded, a live and a NULL job_id are refused
+-- [discard] discard returns false for a job_id that is in another queue, discarded, live or NULL
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1), ('q', 2, 1);
@@ -23,7 +23,7 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 2|dead
 --> 3|pending
 
--- [discard] a query on dead_jobs chooses which, an outbox's too
+-- [discard] a query on dead_jobs can select the jobs to discard, including outbox messages
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
@@ -33,7 +33,7 @@ INSERT INTO alkstore_discard(queue, job_id) SELECT queue, job_id FROM alkstore_d
 SELECT job_id FROM alkstore_dead_jobs;
 --> 2
 
--- [name] discard: a queue name that cannot exist is AK001
+-- [name] discard: an invalid queue name is AK001
 INSERT INTO alkstore_discard(queue, job_id) VALUES (NULL, 1);
 --! AK001
 INSERT INTO alkstore_discard(queue, job_id) VALUES ('', 1);
@@ -45,7 +45,7 @@ INSERT INTO alkstore_discard(queue, job_id) VALUES (x'71', 1);
 INSERT INTO alkstore_discard(queue, job_id) VALUES ('__alkstore_q', 1) RETURNING job_id;
 --> (no rows)
 
--- [idle] a refused discard writes nothing
+-- [idle] a discard that returns false writes nothing
 CREATE TABLE before AS SELECT total_changes() AS changes;
 INSERT INTO alkstore_discard(queue, job_id) VALUES ('q', 99);
 SELECT total_changes() - changes FROM before;

@@ -12,7 +12,7 @@ FROM alkstore_claimed c JOIN payloads p ON p.id = c.job_id;
 SELECT count(*), sum(value->>'payload' = p.payload) FROM alkstore_claimed_json, json_each(jobs) JOIN payloads p ON p.id = value->>'job_id';
 --> 18|18
 
--- [payload] what is not JSON is refused
+-- [payload] a payload that is not JSON is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '');
 --! AK002 invalid_payload
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', ' ');
@@ -74,7 +74,7 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', char(0xa0) || '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', char(12) || '1');
 --! AK002 invalid_payload
 
--- [payload] NULL is refused, the JSON value null is not
+-- [payload] NULL is rejected, the JSON value null is not
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', NULL);
 --! AK002 invalid_payload
 INSERT INTO alkstore_enqueue(queue) VALUES ('q');
@@ -84,13 +84,13 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', 'null') RETURNING job_
 SELECT payload FROM alkstore_jobs;
 --> null
 
--- [payload] a blob is refused, whatever is in it
+-- [payload] a blob is rejected, whatever is in it
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', x'31');
 --! AK002 invalid_payload
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', CAST('{}' AS BLOB));
 --! AK002 invalid_payload
 
--- [payload] text with a NUL byte is refused
+-- [payload] text with a NUL byte is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1' || char(0));
 --! AK002 invalid_payload
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '{}' || char(0) || 'x');
@@ -98,13 +98,13 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '{}' || char(0) || 'x'
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '"a' || char(0) || 'b"');
 --! AK002 invalid_payload
 
--- [payload] bytes in a string that are not UTF-8 come back as they went in
+-- [payload] invalid UTF-8 in a JSON string is returned unchanged
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '"' || CAST(x'80feff' AS TEXT) || '"');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT hex(payload) FROM alkstore_claimed;
 --> 2280FEFF22
 
--- [payload] 1000 levels are kept
+-- [payload] a payload can be nested 1000 levels deep
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%.1000c', '[') || printf('%.1000c', ']'));
 INSERT INTO alkstore_enqueue(queue, payload)
 VALUES ('q', replace(printf('%.1000c', '{'), '{', '{"a":') || '1' || printf('%.1000c', '}'));
@@ -113,13 +113,13 @@ SELECT substr(payload, 1, 6), length(payload) FROM alkstore_claimed;
 --> [[[[[[|2000
 --> {"a":{|6001
 
--- [payload] what is too deep to read is refused
+-- [payload] a payload that is nested too deeply to parse is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%.1000000c', '['));
 --! AK002 invalid_payload
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%.100000c', '[') || printf('%.100000c', ']'));
 --! AK002 invalid_payload
 
--- [payload] a number is taken as its text
+-- [payload] a number is stored as JSON text
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', 7), ('q', 1.5);
 SELECT payload, typeof(payload) FROM alkstore_jobs ORDER BY job_id;
 --> 7|text
@@ -127,7 +127,7 @@ SELECT payload, typeof(payload) FROM alkstore_jobs ORDER BY job_id;
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', 1e400);
 --! AK002 invalid_payload
 
--- [options] the defaults
+-- [options] omitted options get their defaults
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '"a"');
 SELECT * FROM alkstore_jobs;
 --> 1|q|pending|"a"|0|0|3|300|5|NULL|NULL|1000000000|1000000000|NULL|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL
@@ -231,7 +231,7 @@ SELECT run_at FROM alkstore_jobs ORDER BY job_id;
 --> -62135596800
 --> 253402300799
 
--- [options] what is no whole number is refused
+-- [options] a numeric option that is not a whole number is rejected
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', 1.5);
 --! AK003 invalid_option: delay_s
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', '1.5');
@@ -315,7 +315,7 @@ INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('q
 SELECT * FROM alkstore_jobs;
 --> (no rows)
 
--- [options] delay_s wins over run_at
+-- [options] delay_s overrides run_at
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, run_at)
 VALUES ('q', '1', 60, 2000000000), ('q', '2', 0, 2000000000), ('q', '3', NULL, 2000000000);
 SELECT payload, run_at FROM alkstore_jobs ORDER BY job_id;
@@ -335,7 +335,7 @@ SELECT payload, run_at FROM alkstore_claimed;
 --> 2|-62135596800
 --> 1|999999999
 
--- [options] a job's id is the queue's to choose
+-- [options] the caller cannot choose a job's ID
 INSERT INTO alkstore_enqueue(job_id, queue, payload) VALUES (7, 'q', '1');
 --! AK003 invalid_option: job_id
 INSERT INTO alkstore_enqueue(job_id, queue, payload) VALUES (0, 'q', '1');
@@ -360,14 +360,14 @@ FROM alkstore_jobs ORDER BY job_id;
 --> 1|1|2|3|4|1000000002
 --> 2|5|60|7|8|1000000060
 
--- [stamps] instants are resolved at enqueue, with one clock read
+-- [stamps] enqueue computes all timestamps from one reading of the clock
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, expires_s) VALUES ('q', '1', 7, 11);
 UPDATE test_clock SET now = now + 8;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT created_at, run_at, expires_at FROM alkstore_jobs;
 --> 1000000000|1000000007|1000000011
 
--- [refusals] a refused call changes nothing
+-- [refusals] a rejected call changes nothing
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 CREATE TABLE before_calls AS SELECT * FROM __alkstore_job_2;
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('', '1');
@@ -395,7 +395,7 @@ SELECT * FROM __alkstore_job_2 EXCEPT SELECT * FROM before_calls;
 SELECT count(*) FROM __alkstore_job_2;
 --> 1
 
--- [refusals] the caller's conflict clause changes nothing about a refusal
+-- [refusals] the caller's conflict clause does not suppress a validation error
 INSERT OR IGNORE INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', 'x');
 --! AK002
 INSERT OR REPLACE INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('', '1');
@@ -415,7 +415,7 @@ INSERT OR IGNORE INTO alkstore_enqueue(queue, payload) VALUES ('q', '1') RETURNI
 INSERT OR REPLACE INTO alkstore_enqueue(queue, payload) VALUES ('q', '2') RETURNING job_id;
 --> 2
 
--- [refusals] a refusal has a code and says what is wrong
+-- [refusals] a validation error has a code and says what is wrong
 INSERT INTO alkstore_enqueue(queue, payload) VALUES (printf('%.256c', 'x'), '1');
 --! AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('__alkstore_x', '1');
@@ -425,7 +425,7 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '[1,');
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q', '1', -1);
 --! AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647
 
--- [refusals] a call that no longer applies is no error
+-- [refusals] a call on a missing job or an empty queue raises no error
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
 --> (no rows)
 INSERT INTO alkstore_ack_batch(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
@@ -445,7 +445,7 @@ SELECT * FROM alkstore_jobs WHERE queue = 'q' AND job_id = 1;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w') RETURNING (SELECT jobs FROM alkstore_claimed_json);
 --> []
 
--- [refusals] a refusal in a transaction undoes its own statement only
+-- [refusals] a validation error in a transaction rolls back only its own statement
 CREATE TABLE orders (id INTEGER PRIMARY KEY);
 BEGIN;
 INSERT INTO orders VALUES (1);
@@ -462,7 +462,7 @@ SELECT payload FROM alkstore_jobs ORDER BY job_id;
 --> 1
 --> 3
 
--- [tx-enqueue] rolled back to a savepoint, neither the job nor the caller's row is there
+-- [tx-enqueue] a rollback to a savepoint undoes both the enqueue and the caller's own write
 CREATE TABLE orders (id INTEGER PRIMARY KEY);
 BEGIN;
 SAVEPOINT before_order;
@@ -478,7 +478,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT * FROM alkstore_claimed;
 --> (no rows)
 
--- [tx-enqueue] the transaction itself sees its job and its row
+-- [tx-enqueue] a transaction sees its own uncommitted job and write
 CREATE TABLE orders (id INTEGER PRIMARY KEY);
 BEGIN;
 INSERT INTO orders VALUES (2);
@@ -496,7 +496,7 @@ SELECT * FROM orders;
 SELECT * FROM alkstore_jobs;
 --> (no rows)
 
--- [tx-enqueue] a batch gives one id for each payload, in input order
+-- [tx-enqueue] a bulk enqueue returns one ID for each payload, in input order
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '"c"'), ('q', '"a"'), ('q', '"b"') RETURNING job_id, payload;
 --> 1|"c"
 --> 2|"a"

@@ -1,6 +1,6 @@
 -- alkstore_fail
 
--- [fail] the job is dead at once, whatever attempts it has left, with the error given
+-- [fail] fail dead-letters the job with the given error, even if it has attempts left
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 9), ('q', '2', NULL);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('q', 1, 1, 'no such user') RETURNING job_id;
@@ -9,7 +9,7 @@ SELECT job_id, state, last_error, retry_error FROM alkstore_jobs ORDER BY job_id
 --> 1|dead|no such user|NULL
 --> 2|processing|NULL|NULL
 
--- [fail] without an error last_error is failed, an empty error stays empty
+-- [fail] last_error defaults to "failed", and an empty error stays empty
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -19,7 +19,7 @@ SELECT job_id, last_error FROM alkstore_jobs ORDER BY job_id;
 --> 2|failed
 --> 3|
 
--- [fail] retry_error stays what retry was given
+-- [fail] fail does not change retry_error
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'oops', 0);
@@ -45,7 +45,7 @@ FROM alkstore_jobs ORDER BY job_id;
 --> 2|1|0
 --> 3|0|1
 
--- [error-text] an error given to fail cannot bring in a NUL
+-- [error-text] a NUL byte in an error given to fail is never stored
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
 INSERT INTO alkstore_fail(queue, job_id, attempt, error)

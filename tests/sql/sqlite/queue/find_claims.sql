@@ -44,7 +44,7 @@ RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed);
 SELECT job_id, attempts, claimed_at, claim_expires_at FROM alkstore_jobs ORDER BY job_id;
 --> 1|1|1000000000|1000000300
 
--- [find-claims] a batch that ended early is found without the jobs that did not fit
+-- [find-claims] if a claim stopped early, find_claims omits the jobs that did not fit
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1), ('q', '1', 1);
 INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity, instance, request) VALUES ('q', 'w', 9, 1, 'i', 1)
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
@@ -132,7 +132,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, instance, request)
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);
 --> NULL|duplicate
 
--- [find-claims] a number that is not above the highest one stops with duplicate
+-- [find-claims] a request number that is not above the highest one stops with duplicate
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1'), ('q', '1');
 INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, instance, request) VALUES ('q', 'w', 1, 'i', 5)
 RETURNING (SELECT group_concat(job_id) FROM alkstore_claimed), (SELECT stopped_by FROM alkstore_claim_stop);

@@ -1,6 +1,6 @@
 -- alkstore_heartbeat
 
--- [heartbeat] the deadline is extend_s from now, not added, and nothing else changes
+-- [heartbeat] a heartbeat sets the deadline to extend_s from now, and changes nothing else
 INSERT INTO alkstore_enqueue(queue, payload, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
 VALUES ('q', '{"a": 1}', 7, 1000, 5, 60, 9, 77);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '2');
@@ -22,7 +22,7 @@ INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('q', 1, 1);
 SELECT claim_expires_at FROM alkstore_jobs;
 --> 1000000080
 
--- [heartbeat] the deadline may come nearer
+-- [heartbeat] a heartbeat can shorten the lease
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 20;
@@ -57,7 +57,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT job_id, attempt FROM alkstore_claimed;
 --> 1|2
 
--- [heartbeat] a job that had become claimable before the clock stepped back is not any more
+-- [heartbeat] after the clock steps back, a heartbeat protects a job that had already become claimable
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 102)
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) SELECT 'q', '1', 10 FROM n;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 102);
@@ -71,7 +71,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'v', 102);
 SELECT count(*), max(job_id) FROM alkstore_claimed;
 --> 100|101
 
--- [plans] a job that is held on to leaves the index that claims read
+-- [plans] a heartbeat removes the job from the index of ready jobs
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 102)
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) SELECT 'q', '1', 10 FROM n;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 102);

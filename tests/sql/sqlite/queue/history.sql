@@ -291,7 +291,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('q') RETURNING (SELECT expired
 SELECT job_id, attempt, outcome, error, payload FROM alkstore_job_history ORDER BY job_id, attempt;
 --> 3|1|done|NULL|3
 
--- [history] a sweep gives the history the part of n that dead jobs leave
+-- [history] dead jobs and history share a sweep's n, and dead jobs come first
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 1);
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) SELECT 'q', value, 1 FROM json_each('[1, 2, 3]');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);

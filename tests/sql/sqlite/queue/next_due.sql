@@ -1,24 +1,24 @@
 -- alkstore_next_due. In a sub-select, since a queue without jobs may be a row with NULL or no row.
 
--- [next-due] NULL where there is no job
+-- [next-due] next_due is NULL for a queue without jobs
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = 'q');
 --> NULL
 
--- [next-due] the earliest run_at of the queue's delayed jobs
+-- [next-due] next_due is the earliest run_at of the queue's delayed jobs
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, priority)
 VALUES ('q', '1', 50, 0), ('q', '2', 30, 0), ('q', '3', 40, 9), ('p', '4', 10, 0);
 SELECT queue, next_due FROM alkstore_next_due ORDER BY queue;
 --> p|1000000010
 --> q|1000000030
 
--- [next-due] not in the future when a job is ready
+-- [next-due] next_due is not in the future if a job is ready
 INSERT INTO alkstore_enqueue(queue, payload, run_at, delay_s)
 VALUES ('q', '1', 999999960, NULL), ('q', '2', NULL, 30), ('p', '3', -62135596800, NULL);
 SELECT queue, next_due <= 1000000000 FROM alkstore_next_due ORDER BY queue;
 --> p|1
 --> q|1
 
--- [next-due] a claimed job is due one second past its claim_expires_at, when a claim takes it
+-- [next-due] a claimed job is due one second after its claim_expires_at, when it can be claimed again
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60), ('q', '2', 40);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 SELECT next_due FROM alkstore_next_due WHERE queue = 'q';
@@ -32,7 +32,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT job_id FROM alkstore_claimed;
 --> 2
 
--- [next-due] a heartbeat moves it
+-- [next-due] a heartbeat changes next_due
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 41;
@@ -40,7 +40,7 @@ INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('q', 1,
 SELECT next_due FROM alkstore_next_due WHERE queue = 'q';
 --> 1000000052
 
--- [next-due] a claimed job without attempts left counts too: a claim then buries it
+-- [next-due] a claimed job without attempts left counts, because a claim must dead-letter it
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT next_due FROM alkstore_next_due WHERE queue = 'q';
@@ -50,7 +50,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT state, (SELECT next_due FROM alkstore_next_due WHERE queue = 'q') FROM alkstore_jobs;
 --> dead|NULL
 
--- [next-due] a delayed job that expires before it is due does not count, one that expires then does
+-- [next-due] a delayed job counts only if it has not expired by its run_at
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, expires_s) VALUES ('q', '1', 30, 29);
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = 'q');
 --> NULL
@@ -58,7 +58,7 @@ INSERT INTO alkstore_enqueue(queue, payload, delay_s, expires_s) VALUES ('q', '2
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = 'q');
 --> 1000000040
 
--- [next-due] a claimed job that expires before it lapses does not count, one that expires then does
+-- [next-due] a claimed job counts only if it has not expired by the time that its claim lapses
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, visibility_timeout_s) VALUES ('q', '1', 60, 60);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = 'q');
@@ -97,7 +97,7 @@ INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 2);
 SELECT next_due FROM alkstore_next_due WHERE queue = 'q';
 --> 1000000020
 
--- [next-due] after the clock stepped back: when the clock is there again
+-- [next-due] after the clock steps back, next_due is the run_at of a job that had already become due
 WITH RECURSIVE g(value) AS (SELECT 1 UNION ALL SELECT value + 1 FROM g WHERE value < 150)
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) SELECT 'q', value, 5 + value / 9 FROM g;
 UPDATE test_clock SET now = now + 50;
@@ -109,7 +109,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT count(*) FROM alkstore_claimed;
 --> 0
 
--- [next-due] two hundred jobs of all kinds, against the definition
+-- [next-due] next_due agrees with a reference query for 200 jobs in various conditions
 -- Asked again as time goes on and claims are made.
 CREATE TEMP VIEW expected(due, now) AS
 SELECT min(d.due), c.now
@@ -151,7 +151,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 200);
 SELECT verdict FROM answer;
 --> agree
 
--- [next-due] a name that cannot exist has none, and is not refused
+-- [next-due] an invalid queue name has no next_due and raises no error
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 WITH names(name) AS (VALUES (NULL), (''), (hex(zeroblob(128))), ('__alkstore_q'))
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = name) FROM names;

@@ -1,6 +1,6 @@
 -- alkstore_pause, alkstore_resume
 
--- [pause] claims of a paused queue hand out nothing and change nothing, until it is resumed
+-- [pause] claims on a paused queue return nothing and change nothing until it is resumed
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts, delay_s)
 VALUES ('q', '"held, exhausted"', 1, 0), ('q', '"held"', 2, 0), ('q', '"ready"', 3, 0), ('q', '"delayed"', 3, 9);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
@@ -24,7 +24,7 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 3|pending
 --> 4|pending
 
--- [pause] all else goes on
+-- [pause] enqueues, heartbeats, settling, cancels, sweeps and schedules still work on a paused queue
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3'), ('q', '4'), ('q', '5'), ('q', '6');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 5);
 INSERT INTO alkstore_pause(queue) VALUES ('q');
@@ -55,13 +55,13 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 7|dead
 --> 8|pending
 
--- [pause] another queue's claims go on
+-- [pause] a pause does not affect claims on another queue
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('Q', '2');
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('Q', 'w') RETURNING (SELECT job_id FROM alkstore_claimed);
 --> 2
 
--- [pause] once, and resume once, also of a queue that nothing has used
+-- [pause] pause and resume return true only if they change the state, even for an unused queue
 INSERT INTO alkstore_resume(queue) VALUES ('q') RETURNING queue;
 --> (no rows)
 INSERT INTO alkstore_pause(queue) VALUES ('q'), ('q') RETURNING queue;
@@ -69,7 +69,7 @@ INSERT INTO alkstore_pause(queue) VALUES ('q'), ('q') RETURNING queue;
 INSERT INTO alkstore_resume(queue) VALUES ('q'), ('q') RETURNING queue;
 --> q
 
--- [pause] both belong to the transaction
+-- [pause] pause and resume are part of the caller's transaction
 BEGIN;
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 ROLLBACK;
@@ -81,14 +81,14 @@ ROLLBACK;
 INSERT INTO alkstore_resume(queue) VALUES ('q') RETURNING queue;
 --> q
 
--- [pause] an outbox, by the queue that the views show
+-- [pause] an outbox is paused by its reserved queue name
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', '1');
 INSERT INTO alkstore_pause(queue) SELECT queue FROM alkstore_jobs RETURNING queue;
 --> __alkstore_outbox_o
 INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('o', 'w') RETURNING (SELECT jobs FROM alkstore_claimed_json);
 --> []
 
--- [next-due] NULL while the queue is paused
+-- [next-due] next_due is NULL while the queue is paused
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('p', '1', 5), ('q', '2', 0), ('q', '3', 7);
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 SELECT (SELECT next_due FROM alkstore_next_due WHERE queue = 'q'), (SELECT next_due FROM alkstore_next_due WHERE queue = 'p');
@@ -97,7 +97,7 @@ INSERT INTO alkstore_resume(queue) VALUES ('q');
 SELECT next_due FROM alkstore_next_due WHERE queue = 'q';
 --> 1000000000
 
--- [queue-stats] a paused queue is told, even if it holds nothing
+-- [queue-stats] a paused queue is listed even if it has no jobs
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('q', '2');
 INSERT INTO alkstore_pause(queue) VALUES ('q'), ('r');
 SELECT queue, ready, dead, oldest_ready_at, paused FROM alkstore_queue_stats ORDER BY queue;
@@ -105,7 +105,7 @@ SELECT queue, ready, dead, oldest_ready_at, paused FROM alkstore_queue_stats ORD
 --> q|1|0|1000000000|1
 --> r|0|0|NULL|1
 
--- [name] pause, resume: a queue name that cannot exist is AK001
+-- [name] pause, resume: an invalid queue name is AK001
 INSERT INTO alkstore_pause(queue) VALUES (NULL);
 --! AK001
 INSERT INTO alkstore_pause(queue) VALUES (hex(zeroblob(128)));
@@ -115,7 +115,7 @@ INSERT INTO alkstore_resume(queue) VALUES ('');
 INSERT INTO alkstore_resume(queue) VALUES (x'71');
 --! AK001
 
--- [idle] a refused resume writes nothing
+-- [idle] resuming a queue that is not paused writes nothing
 CREATE TABLE before AS SELECT total_changes() AS changes;
 INSERT INTO alkstore_resume(queue) VALUES ('q');
 SELECT total_changes() - changes FROM before;

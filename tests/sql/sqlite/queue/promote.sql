@@ -1,6 +1,6 @@
 -- Claims while a huge backlog becomes due
 
--- [backlog] a claim promotes the 10,000 jobs that have been due longest, and hands out ready jobs meanwhile
+-- [backlog] a claim promotes the 10,000 jobs that have been due longest, and returns ready jobs meanwhile
 INSERT INTO alkstore_enqueue(queue, payload, delay_s)
 WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 10000)
 SELECT 'q', n, 1 FROM number;
@@ -15,7 +15,7 @@ SELECT payload FROM alkstore_claimed;
 --> "due last"
 --> 2
 
--- [backlog] no expired job is handed out, although a claim moves only 10,000 of them aside
+-- [backlog] a claim returns no expired job, although it removes only 10,000 of them from the ready index
 INSERT INTO alkstore_enqueue(queue, payload, expires_s)
 WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 10005)
 SELECT 'q', n, 1 FROM number;

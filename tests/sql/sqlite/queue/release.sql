@@ -1,6 +1,6 @@
 -- alkstore_release
 
--- [release] the job is pending again with its old run_at, its claim cleared, the claim counted in attempts and in released
+-- [release] release makes the job pending with its old run_at, and counts the claim in both attempts and released
 INSERT INTO alkstore_enqueue(queue, payload, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
 VALUES ('q', '{"a": 1}', 7, 1000, 5, 60, 9, 77);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '2');
@@ -23,7 +23,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'v');
 SELECT job_id, attempt, run_at FROM alkstore_claimed;
 --> 1|2|1000000000
 
--- [release] released claims are not counted, however many
+-- [release] released claims never count toward max_attempts
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -33,7 +33,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT state, attempts, released FROM alkstore_jobs;
 --> processing|3|2
 
--- [release] a claim that lapses is counted as ever
+-- [release] a claim that lapses after a release still counts toward max_attempts
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -45,7 +45,7 @@ SELECT job_id FROM alkstore_claimed;
 SELECT state, attempts, released, last_error FROM alkstore_jobs;
 --> dead|2|1|max attempts exceeded
 
--- [release] a job with a released and a lapsed claim has the attempt left that the released one did not use
+-- [release] of a released and a lapsed claim, only the lapsed one uses an attempt
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -55,7 +55,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT job_id, attempt FROM alkstore_claimed;
 --> 1|3
 
--- [release] retry_error stays
+-- [release] release does not change retry_error
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'oops', 0);
@@ -64,7 +64,7 @@ INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 2);
 SELECT state, retry_error FROM alkstore_jobs;
 --> pending|oops
 
--- [release] also after the clock was put back the job is ready at once
+-- [release] a released job is ready immediately, even after the clock moved back
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now - 10;

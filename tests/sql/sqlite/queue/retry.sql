@@ -1,6 +1,6 @@
 -- alkstore_retry
 
--- [retry] the job is pending again after delay_s, its claim cleared, its attempt counted
+-- [retry] retry makes the job pending with a delay of delay_s, clears its claim and counts the attempt
 INSERT INTO alkstore_enqueue(queue, payload, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
 VALUES ('q', '{"a": 1}', 7, 1000, 5, 60, 9, 77);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '2');
@@ -77,7 +77,7 @@ SELECT attempt FROM alkstore_claimed;
 SELECT state, attempts, last_error FROM alkstore_jobs;
 --> dead|3|max attempts exceeded
 
--- [retry] without attempts left the job is dead, with the error given
+-- [retry] a retry without attempts left dead-letters the job with the given error
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 10;
@@ -107,7 +107,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING 
 SELECT state, retry_error FROM alkstore_jobs;
 --> pending|NULL
 
--- [error-text] retry without an error keeps the one before
+-- [error-text] a retry without an error keeps the previous retry_error
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'first', 0);
@@ -117,7 +117,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT state, retry_error FROM alkstore_jobs;
 --> processing|first
 
--- [error-text] retry_error is the last one given
+-- [error-text] retry_error is the latest error given to retry
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'first', 0);
@@ -126,7 +126,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 
 SELECT state, retry_error FROM alkstore_jobs;
 --> pending|second
 
--- [error-text] an empty error given to retry counts
+-- [error-text] an empty error given to retry replaces the previous retry_error
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'first', 0);
@@ -135,7 +135,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 
 SELECT state, retry_error FROM alkstore_jobs;
 --> pending|
 
--- [error-text] a retry that dies without an error keeps the retry_error before
+-- [error-text] retrying the last attempt without an error keeps the previous retry_error
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'first', 0);
@@ -144,7 +144,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt) VALUES ('q', 1, 2);
 SELECT retry_error, last_error FROM alkstore_jobs;
 --> first|max attempts exceeded
 
--- [error-text] a retry that dies with an error sets both errors
+-- [error-text] retrying the last attempt with an error sets retry_error and last_error
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'first', 0);
@@ -153,7 +153,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt, error) VALUES ('q', 1, 2, 'se
 SELECT retry_error, last_error FROM alkstore_jobs;
 --> second|second
 
--- [error-text] a retry that dies with an empty error sets both errors
+-- [error-text] retrying the last attempt with an empty error sets retry_error and last_error
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error) VALUES ('q', 1, 1, '');
@@ -181,7 +181,7 @@ ORDER BY job_id;
 --> 3|0|1|NULL
 --> 4|1|0|1
 
--- [error-text] an error given to retry cannot bring in a NUL
+-- [error-text] a NUL byte in an error given to retry is never stored
 INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 2), ('q', '2', 2), ('q', '3', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
 INSERT INTO alkstore_retry(queue, job_id, attempt, error)
@@ -217,7 +217,7 @@ FROM alkstore_jobs j LEFT JOIN f ON f.base = j.backoff_base_s AND f.attempt = j.
 WHERE j.run_at - 1000000000 NOT BETWEEN coalesce(f.low, 1800) AND coalesce(f.high, 3600);
 --> (no rows)
 
--- [backoff] every whole second of the range is drawn, both ends included
+-- [backoff] the random delay can be any whole second of its range, including both ends
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 400)
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '3' FROM n;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 400);
@@ -226,7 +226,7 @@ INSERT INTO alkstore_retry(queue, job_id, attempt) SELECT 'q', job_id, 3 FROM al
 SELECT group_concat(delay) FROM (SELECT DISTINCT run_at - 1000000000 AS delay FROM alkstore_jobs ORDER BY 1);
 --> 10,11,12,13,14,15,16,17,18,19,20
 
--- [backoff] an hour at most, spread evenly over its second half
+-- [backoff] at the one-hour cap, delays are spread evenly between 30 and 60 minutes
 WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 2000)
 INSERT INTO alkstore_enqueue(queue, payload, backoff_base_s) SELECT 'q', '1', 2147483647 FROM n;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2000);
@@ -256,7 +256,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 SELECT attempt, run_at FROM alkstore_claimed;
 --> 2|1000000000
 
--- [backoff] released claims do not count
+-- [backoff] released claims do not lengthen the backoff
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);

@@ -131,7 +131,7 @@ INSERT INTO alkstore_set_limit(queue, concurrency) VALUES (hex(zeroblob(128)), 1
 SELECT * FROM alkstore_limits ORDER BY queue;
 --> (no rows)
 
--- [limit] set_limit belongs to the transaction
+-- [limit] set_limit is part of the caller's transaction
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1'), ('q', '1');
 BEGIN;
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);

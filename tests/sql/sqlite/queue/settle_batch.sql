@@ -376,7 +376,7 @@ RETURNING job_id, attempt;
 SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 2|dead
 
--- [idle] a batch of rejected outcomes writes nothing
+-- [idle] settle_batch writes nothing if it rejects every outcome
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1'), ('q', '1'), ('q', '1'), ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 CREATE TABLE changes (total);

@@ -202,7 +202,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9) RE
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 9) RETURNING (SELECT count(*) FILTER (WHERE limited) FROM alkstore_claimed);
 --> 1
 
--- [shared-limit] a raised limit of the prefix applies to the next claim
+-- [shared-limit] a raised default limit for tenants applies to the next claim
 INSERT INTO alkstore_set_shared_limit(queue, concurrency) VALUES ('q', 3);
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q/tenant=a', '1' FROM json_each('[1, 2, 3, 4]');

@@ -1,6 +1,6 @@
 -- alkstore_sweep_expired
 
--- [sweep] at its very expires_at a job is not swept
+-- [sweep] a job is not swept in the second of its expires_at
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 100), ('q', '2', 100);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 100;
@@ -10,7 +10,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('q') RETURNING (SELECT expired
 SELECT * FROM before EXCEPT SELECT * FROM __alkstore_job_2;
 --> (no rows)
 
--- [sweep] every job past expires_at, pending and processing, is dead
+-- [sweep] a sweep dead-letters every pending or processing job past its expires_at
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 100), ('q', '2', 100), ('q', '3', 101), ('q', '4', NULL);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 101;
@@ -24,7 +24,7 @@ SELECT * FROM alkstore_jobs ORDER BY job_id;
 --> 3|q|pending|3|0|0|3|300|5|NULL|NULL|1000000000|1000000000|1000000101|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL
 --> 4|q|pending|4|0|0|3|300|5|NULL|NULL|1000000000|1000000000|NULL|NULL|NULL|NULL|NULL|NULL|0|ready|NULL|NULL
 
--- [sweep] a holder loses a job that is swept
+-- [sweep] a worker loses its claim on a job that is swept
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 100);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 UPDATE test_clock SET now = now + 101;
@@ -34,7 +34,7 @@ INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING jo
 INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
 --> (no rows)
 
--- [sweep] so are a delayed and a lapsed job past expires_at; a lapsed one without expires_at stays
+-- [sweep] delayed and lapsed jobs past expires_at are swept, but a lapsed job without expires_at is not
 INSERT INTO alkstore_enqueue(queue, payload, delay_s, expires_s, max_attempts)
 VALUES ('q', '1', 1000, 10, NULL), ('q', '2', NULL, 10, 1), ('q', '3', NULL, NULL, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
@@ -47,7 +47,7 @@ SELECT job_id, state, last_error FROM alkstore_jobs ORDER BY job_id;
 --> 2|dead|expired
 --> 3|processing|NULL
 
--- [sweep] retry_error stays beside expired
+-- [sweep] a swept job keeps its retry_error, and its last_error is "expired"
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 10);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'oops', 5);
@@ -56,7 +56,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
 SELECT retry_error, last_error FROM alkstore_jobs;
 --> oops|expired
 
--- [sweep] dead jobs are deleted when their retention has passed, never without one
+-- [sweep] dead jobs are deleted after their retention period, and kept if they have none
 -- Dead at 1000000000: kept for ever, 0, 10 and 2147483647 seconds.
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
 VALUES ('q', '1', NULL), ('q', '2', 0), ('q', '3', 10), ('q', '4', 2147483647);
@@ -85,7 +85,7 @@ SELECT job_id FROM alkstore_jobs ORDER BY job_id;
 --> 1
 --> 4
 
--- [sweep] the counts are of both kinds, and what a sweep buries it does not delete
+-- [sweep] a sweep counts expired and pruned jobs, and does not prune the jobs that it has just dead-lettered
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('q', '1', 10), ('q', '2', 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1), ('q', 2, 1);
@@ -135,7 +135,7 @@ SELECT expires_at, state, count(*) FROM alkstore_jobs GROUP BY 1, 2 ORDER BY 1, 
 SELECT count(*), count(DISTINCT job_id) FROM alkstore_jobs;
 --> 15|15
 
--- [no-ambient] nothing is buried or deleted until a sweep or a claim of its queue asks
+-- [no-ambient] no job is dead-lettered or deleted until a sweep or a claim runs on its queue
 -- Expired, lapsed for good, and dead past its retention: no other call touches them.
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('q', '1', 0);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -167,11 +167,11 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 3|pending
 --> 4|pending
 
--- [name] sweep_expired: a reserved queue is refused
+-- [name] sweep_expired: a reserved queue is rejected
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('__alkstore_q');
 --! AK001
 
--- [refusals] sweep_expired: a queue name that cannot exist is AK001
+-- [refusals] sweep_expired: an invalid queue name is AK001
 INSERT INTO alkstore_sweep_expired(queue) VALUES (NULL);
 --! AK001
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('');

@@ -1,4 +1,4 @@
--- [payload] a long one comes back as it went in, whatever becomes of its job
+-- [payload] a large payload is returned unchanged in every state of its job
 CREATE TABLE sent(id INTEGER PRIMARY KEY, payload);
 INSERT INTO sent(payload) VALUES
   ('"' || substr(hex(zeroblob(1000)), 1, 1998) || '"'), ('"' || substr(hex(zeroblob(1000)), 1, 1999) || '"'),
@@ -24,7 +24,7 @@ SELECT d.job_id, d.payload = s.payload FROM alkstore_dead_jobs d JOIN sent s ON 
 --> 2|1
 --> 3|1
 
--- [payload] what is long is told by its bytes
+-- [payload] a payload is stored separately if it exceeds 2000 bytes, not characters
 INSERT INTO alkstore_enqueue(queue, payload)
 VALUES ('q', '"' || replace(hex(zeroblob(999)), '00', 'é') || '"'), ('q', '"' || replace(hex(zeroblob(1000)), '00', 'é') || '"');
 SELECT job_id, length(payload), length(CAST(payload AS BLOB)) FROM alkstore_jobs ORDER BY job_id;
@@ -34,7 +34,7 @@ SELECT j.id, length(j.payload), length(p.payload) FROM __alkstore_job_2 j LEFT J
 --> 1|1001|NULL
 --> 2|NULL|1002
 
--- [payload] nothing is left of a long one when its job is acked, cancelled or pruned
+-- [payload] a large payload is deleted when its job is acked, cancelled or pruned
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
 SELECT 'q', '"' || hex(zeroblob(5000)) || '"', 10 FROM (VALUES (1), (2), (3), (4), (5));
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 3);
@@ -49,7 +49,7 @@ SELECT id FROM __alkstore_payload;
 SELECT job_id, length(payload) FROM alkstore_jobs;
 --> 5|10002
 
--- [claim-stamps] a job has a worker, a start and a deadline, or none of them, whatever becomes of it
+-- [claim-stamps] in every state, a job's worker, claim time and deadline are either all set or all NULL
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2'), ('q', '3'), ('q', '4'), ('q', '5'), ('q', '6'), ('q', '7');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 6);
 INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('q', 2, 1);

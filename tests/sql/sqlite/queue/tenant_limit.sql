@@ -87,7 +87,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9) RE
 SELECT queue, slots_in_use, held_by FROM alkstore_limit_usage WHERE queue <> 'q/tenant=' ORDER BY queue;
 --> q/tenant=a|3|concurrency
 
--- [tenant-limit] own limits that equal the prefix's survive a change of the prefix and a sweep
+-- [tenant-limit] a tenant's own limits survive a change of the default and a sweep, even if they equaled the default
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '1'), ('q/tenant=a', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9) RETURNING (SELECT count(*) FROM alkstore_claimed);
@@ -144,7 +144,7 @@ UPDATE test_clock SET now = now + 1;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9) RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 2
 
--- [tenant-limit] removing the prefix's limits frees its tenants
+-- [tenant-limit] removing the default limits for tenants removes their inherited limits
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '1'), ('q/tenant=a', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=b', '1'), ('q/tenant=b', '1'), ('q/tenant=b', '1');
@@ -163,7 +163,7 @@ INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES (
 RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 2
 
--- [tenant-limit] a claim that could find no job copies nothing
+-- [tenant-limit] a claim that could find no job does not copy the default limits to the tenant
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 0
@@ -215,7 +215,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9)
 RETURNING (SELECT count(*) FILTER (WHERE limited) FROM alkstore_claimed);
 --> 1
 
--- [tenant-limit] a sweep keeps the copies that hold a claim
+-- [tenant-limit] a sweep keeps a tenant's copy of the default limits while a slot is in use
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=b', '1');
@@ -242,7 +242,7 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=b', '1'), ('q/ten
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 9) RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 1
 
--- [tenant-limit] a sweep keeps the copies that delay a job
+-- [tenant-limit] a sweep keeps a tenant's copy of the default limits while its rate delays a job
 INSERT INTO alkstore_set_limit(queue, rate, per_s) VALUES ('q/tenant=', 1, 10);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '1'), ('q/tenant=a', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9) RETURNING (SELECT count(*) FROM alkstore_claimed);

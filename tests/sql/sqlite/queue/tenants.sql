@@ -100,7 +100,7 @@ INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', NULL) RETURNING (SELEC
 SELECT job_id FROM alkstore_job_history;
 --> 5
 
--- [tenant] batched acks and lapses are recorded in the inherited history
+-- [tenant] bulk acks and lapses are recorded in the inherited history
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 10);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1'), ('q/tenant=a', '1'), ('q/tenant=a', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 3) RETURNING (SELECT count(*) FROM alkstore_claimed);
@@ -160,7 +160,7 @@ INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', 5) RETURNING (SELECT e
 INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', NULL) RETURNING (SELECT expired || '|' || pruned FROM alkstore_swept);
 --> 0|0
 
--- [tenant] a batch resumes at the last tenant, and wraps around to the earlier ones
+-- [tenant] a sweep with n resumes at the last tenant, and wraps around to the earlier ones
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=', '1', 9, 99);
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=a', '1', 9, 99);
 INSERT INTO alkstore_enqueue(queue, payload, expires_s, dead_letter_retention_s) VALUES ('q/tenant=b', '1', 5, 99);

@@ -1,6 +1,6 @@
 -- unique_key
 
--- [unique-key] while a job of the key waits for its first claim, enqueue adds nothing and leaves it as it is
+-- [unique-key] while a job with the key waits for its first claim, enqueue adds no job and changes nothing
 INSERT INTO alkstore_enqueue(queue, payload, priority, unique_key) VALUES ('q', '1', 1, 'k') RETURNING job_id;
 --> 1
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -16,12 +16,12 @@ RETURNING payload;
 --> 4
 --> 6
 
--- [unique-key] also while that one is delayed
+-- [unique-key] a delayed job also deduplicates
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, delay_s) VALUES ('q', '1', 'k', 100);
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '2', 'k') RETURNING job_id;
 --> (no rows)
 
--- [unique-key] another key, the same one in another queue or an outbox, and no key are none of its concern
+-- [unique-key] jobs with another key, without a key, or in another queue or an outbox are not duplicates
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', 'k');
 INSERT INTO alkstore_enqueue(queue, outbox, payload, unique_key) VALUES
   ('q', NULL, '2', 'K'), ('p', NULL, '3', 'k'), ('q', NULL, '4', NULL), ('q', NULL, '5', '__alkstore_k'), (NULL, 'q', '6', 'k'),
@@ -33,7 +33,7 @@ RETURNING payload;
 --> 5
 --> 6
 
--- [unique-key] a job that has begun takes in no later request, whatever became of it
+-- [unique-key] a job that has been claimed no longer deduplicates, whatever its later state
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, max_attempts) VALUES ('q', '1', 'k', 9);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '"processing"', 'k') RETURNING job_id;
@@ -58,7 +58,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 4);
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '"dead"', 'k') RETURNING job_id;
 --> 6
 
--- [unique-key] none of lapse, retry, release and revive meets a conflict with the one that waits meanwhile
+-- [unique-key] a lapsed, retried, released or revived job does not conflict with a newer job with the same key
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, visibility_timeout_s)
 VALUES ('q', '1', '1', 100), ('q', '2', '2', 200), ('q', '3', '3', 300), ('q', '4', '4', 400);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
@@ -86,7 +86,7 @@ SELECT job_id, unique_key FROM alkstore_jobs ORDER BY job_id;
 --> 7|3
 --> 8|4
 
--- [unique-key] nor does one that has begun, when a revived one of its serial_key comes before it
+-- [unique-key] a released job does not deduplicate again when a revived job of its serial_key overtakes it
 INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('q', '1', 's');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
@@ -100,7 +100,7 @@ INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 3);
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '4', 'k') RETURNING job_id;
 --> 4
 
--- [unique-key] one that has expired is buried by the enqueue that meets it, which adds its own
+-- [unique-key] an enqueue dead-letters an expired duplicate and adds the new job
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, expires_s) VALUES ('q', '1', 'k', 10);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '2', 'k') RETURNING job_id;
@@ -121,7 +121,7 @@ SELECT payload, condition FROM alkstore_jobs WHERE unique_key = 'l' ORDER BY job
 --> 5|expired
 --> 6|ready
 
--- [unique-key] one that was cancelled or swept is out of the way
+-- [unique-key] a cancelled or swept job no longer deduplicates
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', 'k');
 INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1);
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, expires_s) VALUES ('q', '2', 'k', 10) RETURNING job_id;
@@ -131,7 +131,7 @@ INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '3', 'k') RETURNING job_id;
 --> 3
 
--- [unique-key] a claim or an enqueue that was rolled back has changed nothing
+-- [unique-key] a claim or an enqueue that is rolled back does not affect deduplication
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', 'k');
 BEGIN;
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -140,7 +140,7 @@ ROLLBACK;
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '3', 'k'), ('q', '4', 'other') RETURNING payload;
 --> 4
 
--- [unique-key] arguments are judged first
+-- [unique-key] arguments are validated before the check for a duplicate
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, expires_s) VALUES ('q', '1', 'k', NULL), ('q', '2', 'l', 1);
 UPDATE test_clock SET now = now + 2;
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('__alkstore_q', '2', 'k');
@@ -155,7 +155,7 @@ SELECT job_id, state FROM alkstore_jobs ORDER BY job_id;
 --> 1|pending
 --> 2|pending
 
--- [name] enqueue: a unique_key that is no name is AK001
+-- [name] enqueue: an invalid unique_key is AK001
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', '');
 --! AK001 invalid_name: unique_key
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '1', replace(hex(zeroblob(128)), '00', 'é'));
@@ -175,7 +175,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 1, 1);
 SELECT j.unique_key, d.unique_key FROM alkstore_jobs j, alkstore_dead_jobs d;
 --> k|k
 
--- [unique-key] nothing is left of a key when its jobs have ended
+-- [unique-key] no rows remain for a key after its jobs have ended
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, dead_letter_retention_s, expires_s)
 VALUES ('q', '1', '1', 0, NULL), ('q', '2', '2', 0, NULL), ('q', '3', '3', 0, NULL), ('q', '4', '4', 0, NULL), ('q', '5', '5', 0, 1),
   ('q', '6', '6', 0, NULL);

@@ -1,6 +1,6 @@
 -- What ack, retry, release, fail and heartbeat have in common
 
--- [valid] the calls on a claim refuse every other one, and write nothing
+-- [valid] calls on a claimed job return false and write nothing unless the claim is valid
 -- A queue for each thing that may have become of a job. The first one is held by its first claim.
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES
   ('held', '1', 11), ('never claimed', '1', 10), ('given back', '1', 10), ('lapsed', '1', 10), ('taken over', '1', 10),
@@ -37,7 +37,7 @@ VALUES ('held', 1, 1), ('taken over', 5, 2), ('taken over by the same name', 6, 
 --> 5
 --> 6
 
--- [valid] they accept a claim at the very second of its deadline, also past expires_at
+-- [valid] a claim is valid in the second of its deadline, even after the job's expires_at
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 10), ('q', '2', 10), ('q', '3', 10), ('q', '4', 10), ('q', '5', 10);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 5);
 UPDATE test_clock SET now = now + 300;

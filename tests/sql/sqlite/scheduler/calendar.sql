@@ -397,7 +397,7 @@ INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT job_id, boundary FROM alkstore_fired;
 --> 2|1000000030
 
--- [batch-size] the due runs of a calendar count toward the batch, up to 64
+-- [batch-size] the due runs of a calendar count toward n, up to 64
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
 VALUES ('a', 'c', 'q', '1',
   (WITH RECURSIVE s(t) AS (SELECT 1000000001 UNION ALL SELECT t + 1 FROM s WHERE t < 1000000100) SELECT json_group_array(t) FROM s));
@@ -417,7 +417,7 @@ SELECT name FROM alkstore_fired;
 --> d
 --> e
 
--- [batch-size] runs that get no job count toward the batch
+-- [batch-size] runs that get no job count toward n
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, catch_up)
 VALUES ('a', 'c', 'q', '1', '[1000000001, 1000000002, 1000000003]', 'latest');
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, expires_s)

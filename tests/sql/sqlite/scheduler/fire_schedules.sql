@@ -7,7 +7,7 @@ SELECT * FROM alkstore_fired;
 SELECT next_run_at FROM alkstore_schedules;
 --> 1000000010
 
--- [fire] at its boundary a schedule fires one job and moves on
+-- [fire] at its boundary, a schedule enqueues one job and advances to the next boundary
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '{"a":1}');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -18,7 +18,7 @@ SELECT queue, state, payload, run_at, created_at FROM alkstore_jobs;
 SELECT next_run_at FROM alkstore_schedules;
 --> 1000000020
 
--- [fire] what has fired does not fire again within the same second
+-- [fire] a schedule does not fire twice within the same second
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '{"a":1}');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -74,7 +74,7 @@ INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT * FROM alkstore_fired;
 --> (no rows)
 
--- [fire] a skipped boundary never comes back
+-- [fire] a skipped boundary does not fire later
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1s', 'q', '1');
 UPDATE test_clock SET now = now + 200;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -85,7 +85,7 @@ SELECT boundary FROM alkstore_fired;
 --> 1000000202
 --> 1000000203
 
--- [fire] 64 missed boundaries fire all
+-- [fire] if exactly 64 boundaries were missed, all of them fire
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 649;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -103,7 +103,7 @@ SELECT count(*), max(boundary) FROM alkstore_fired;
 SELECT next_run_at FROM alkstore_schedules;
 --> 1000000660
 
--- [fire] the schedule's options go onto the job; it expires expires_s after the firing
+-- [fire] the job gets the schedule's options, and expires expires_s after the firing
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s) VALUES ('s', '@every 10s', 'q', '1', -7, 9, 60);
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('t', '@every 10s', 'q', '2');
 UPDATE test_clock SET now = now + 25;
@@ -115,7 +115,7 @@ FROM alkstore_jobs ORDER BY job_id;
 --> 3|0|3|NULL|300|5|NULL
 --> 4|0|3|NULL|300|5|NULL
 
--- [fire] all that are due fire, ordered by first boundary and name
+-- [fire] all due schedules fire, ordered by first boundary and name
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
 VALUES ('b', '@every 10s', 'q', '1'), ('a', '@every 15s', 'r', '2'), ('c', '@every 10s', 'r', '3'), ('d', '@every 99s', 'r', '4');
 UPDATE test_clock SET now = now + 30;
@@ -135,7 +135,7 @@ SELECT name, next_run_at FROM alkstore_schedules ORDER BY name;
 --> c|1000000040
 --> d|1000000099
 
--- [fire] by name only that one fires, by NULL all
+-- [fire] a name fires only that schedule, and NULL fires all schedules
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
 VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 10s', 'q', '2'), ('u', '@every 11s', 'q', '3');
 UPDATE test_clock SET now = now + 10;
@@ -150,7 +150,7 @@ INSERT INTO alkstore_fire_schedules(name) VALUES (NULL);
 SELECT * FROM alkstore_fired;
 --> s|q|2|1000000010
 
--- [fire] by a name that is not due, or that there is not, nothing fires
+-- [fire] nothing fires if the named schedule is not due or does not exist
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 11s', 'q', '2');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules(name) VALUES ('t'), ('S'), (''), ('__alkstore_x');
@@ -162,7 +162,7 @@ SELECT name, next_run_at FROM alkstore_schedules ORDER BY name;
 SELECT count(*) FROM alkstore_jobs;
 --> 0
 
--- [fire] an aborted firing leaves neither job nor advance, and the boundaries fire once after it
+-- [fire] a rolled-back firing changes nothing, and the next call fires each boundary once
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 25;
 BEGIN;
@@ -188,7 +188,7 @@ INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1) RETURNING job_id;
 --> 1
 
--- [fire] when a fired job is gone the next boundary still comes
+-- [fire] the next boundary fires even if the previous job was deleted
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1s', 'q', '1');
 UPDATE test_clock SET now = now + 1;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -226,7 +226,7 @@ SELECT payload FROM alkstore_jobs ORDER BY job_id;
 --> 1
 --> 3
 
--- [fire] its error stands in last_error and its boundary is kept
+-- [fire] a failing schedule records its error in last_error and keeps its boundary
 -- SQLite catches nothing inside a call: who made it tells the error.
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('a', '@every 10s', 'q', '1'), ('b', '@every 10s', 'q', '"bad"');
 UPDATE test_clock SET now = now + 10;
@@ -255,7 +255,7 @@ INSERT INTO alkstore_fire_schedules(name) VALUES ('b');
 SELECT * FROM __alkstore_schedule_2 EXCEPT SELECT * FROM before;
 --> (no rows)
 
--- [fire] tried again, a good firing fires what was missed and clears the error
+-- [fire] a successful firing after a failure enqueues the missed runs and clears last_error
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('a', '@every 10s', 'q', '1'), ('b', '@every 10s', 'q', '2');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules(name) VALUES ('a');
@@ -270,7 +270,7 @@ SELECT name, next_run_at, last_error FROM alkstore_schedules ORDER BY name;
 --> a|1000000030|NULL
 --> b|1000000030|NULL
 
--- [fire] when the third of five fails, the four others fire and the third keeps its boundaries
+-- [fire] if the third of five schedules fails, the other four fire and the third keeps its boundaries
 CREATE TEMP TRIGGER forbid BEFORE INSERT ON __alkstore_job_2 WHEN NEW.payload LIKE '%bad%'
 BEGIN SELECT RAISE(ABORT, 'at most 4 bytes are allowed'); END;
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
@@ -293,7 +293,7 @@ SELECT name, next_run_at FROM alkstore_schedules ORDER BY name;
 --> d|1000000040
 --> e|1000000040
 
--- [fire] no boundary is lost and none is doubled
+-- [fire] after a failing schedule recovers, every boundary has fired exactly once
 CREATE TEMP TRIGGER forbid BEFORE INSERT ON __alkstore_job_2 WHEN NEW.payload LIKE '%bad%'
 BEGIN SELECT RAISE(ABORT, 'at most 4 bytes are allowed'); END;
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
@@ -314,7 +314,7 @@ SELECT run_at, count(*) FROM alkstore_jobs GROUP BY run_at ORDER BY run_at;
 --> 1000000020|5
 --> 1000000030|5
 
--- [fire] a schedule's missed boundaries fire all or none
+-- [fire] a schedule's missed boundaries fire atomically
 CREATE TEMP TRIGGER forbid_third BEFORE INSERT ON __alkstore_job_2 WHEN NEW.run_at = 1000000030
 BEGIN SELECT RAISE(ABORT, 'not this one'); END;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
@@ -328,7 +328,7 @@ SELECT count(*) FROM alkstore_jobs;
 SELECT next_run_at FROM alkstore_schedules;
 --> 1000000010
 
--- [fire] a clock that jumps an hour ahead fires what lies between
+-- [fire] after the clock jumps an hour ahead, the boundaries of that hour fire
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 5m', 'q', '1');
 UPDATE test_clock SET now = now + 3600;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -387,14 +387,14 @@ INSERT INTO alkstore_fire_schedules(name) VALUES ('s'), ('x');
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [fire] its rows are name, queue, job_id, boundary
+-- [fire] fire_schedules returns name, queue, job_id and boundary
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 SELECT name, typeof(name), queue, typeof(queue), job_id, typeof(job_id), boundary, typeof(boundary) FROM alkstore_fired;
 --> s|text|q|text|1|integer|1000000010|integer
 
--- [schedule-keys] a boundary at which a job of the unique_key waits for its first claim adds none, and the schedule moves on
+-- [schedule-keys] a schedule advances without a new job while a job with its unique_key waits for its first claim
 INSERT INTO alkstore_schedule(name, spec, queue, payload, unique_key) VALUES ('s', '@every 10s', 'q', '1', 'k'), ('t', '@every 30s', 'q', '2', NULL);
 UPDATE test_clock SET now = now + 30;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -419,7 +419,7 @@ SELECT job_id, run_at, unique_key FROM alkstore_jobs ORDER BY job_id;
 --> 2|1000000030|NULL
 --> 3|1000000040|k
 
--- [schedule-keys] with an expiry too it never falls silent
+-- [schedule-keys] a schedule enqueues again after the job with its unique_key has expired
 INSERT INTO alkstore_schedule(name, spec, queue, payload, unique_key, expires_s) VALUES ('s', '@every 10s', 'q', '1', 'k', 15);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;

@@ -1,10 +1,10 @@
--- [leader] who asks first leads, under the reserved name
+-- [leader] the first caller becomes the leader, and holds a lock with a reserved name
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30) RETURNING owner;
 --> a
 SELECT * FROM alkstore_locks;
 --> __alkstore_scheduler|a|1000000000|1000000030
 
--- [leader] nobody else leads up to the very second of the deadline
+-- [leader] no other caller becomes the leader until after the deadline
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 30;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -15,7 +15,7 @@ SELECT total_changes() - changes FROM before;
 SELECT owner, acquired_at, expires_at FROM alkstore_locks;
 --> a|1000000000|1000000030
 
--- [leader] when the leader has lapsed, who asks first leads
+-- [leader] after the leader's lease expires, the next caller becomes the leader
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 31;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('b', 20) RETURNING owner;
@@ -25,7 +25,7 @@ INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30) RETURNING own
 SELECT owner, acquired_at, expires_at FROM alkstore_locks;
 --> b|1000000031|1000000051
 
--- [leader] the leader renews by asking again
+-- [leader] the leader renews its lease by calling lead_schedules again
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 10;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 5) RETURNING owner;
@@ -33,7 +33,7 @@ INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 5) RETURNING owne
 SELECT owner, acquired_at, expires_at FROM alkstore_locks;
 --> a|1000000000|1000000015
 
--- [leader] a lapsed leader may lead anew
+-- [leader] a leader whose lease has expired can become the leader again
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 31;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30) RETURNING owner;
@@ -41,7 +41,7 @@ INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30) RETURNING own
 SELECT owner, acquired_at, expires_at FROM alkstore_locks;
 --> a|1000000031|1000000061
 
--- [leader] the leader resigns, once, and another may lead at once
+-- [leader] the leader can resign once, and another caller can take over immediately
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 CREATE TABLE before AS SELECT total_changes() AS changes;
 INSERT INTO alkstore_resign_schedules(owner) VALUES ('b') RETURNING owner;
@@ -55,7 +55,7 @@ INSERT INTO alkstore_resign_schedules(owner) VALUES ('a') RETURNING owner;
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('b', 30) RETURNING owner;
 --> b
 
--- [leader] who has lapsed has nothing to resign
+-- [leader] a leader whose lease has expired cannot resign
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 31;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -64,7 +64,7 @@ INSERT INTO alkstore_resign_schedules(owner) VALUES ('a') RETURNING owner;
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [name] lead and resign: an owner's name has 1 to 255 bytes, and may start with anything
+-- [name] lead and resign: an owner's name has 1 to 255 bytes, and may have the reserved prefix
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES (NULL, 30);
 --! AK001 invalid_name: owner
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('', 30);
@@ -111,7 +111,7 @@ INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30.5);
 SELECT owner, expires_at FROM alkstore_locks;
 --> b|1000000030
 
--- [leader] the calls on locks do not reach the leadership
+-- [leader] acquire_lock, renew_lock and release_lock reject the name of the leader's lock
 INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('__alkstore_scheduler', 'a', 30);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('__alkstore_scheduler', 'a', 30);
@@ -121,7 +121,7 @@ INSERT INTO alkstore_release_lock(name, owner) VALUES ('__alkstore_scheduler', '
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 2147483647) RETURNING owner;
 --> a
 
--- [leader] firing does not ask who leads
+-- [leader] fire_schedules does not require the caller to be the leader
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('a', 30);
 UPDATE test_clock SET now = now + 10;

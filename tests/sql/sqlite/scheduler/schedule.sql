@@ -19,7 +19,7 @@ SELECT spec, next_run_at FROM alkstore_schedules ORDER BY next_run_at;
 --> @every 35791394m|3147483640
 --> @every 2147483647s|3147483647
 
--- [refusals] schedule: any other spec is AK004
+-- [refusals] schedule: a spec that is not a valid interval is AK004
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', NULL, 'q', '1');
 --! AK004 invalid_spec
 INSERT INTO alkstore_schedule(name, queue, payload) VALUES ('s', 'q', '1');
@@ -107,7 +107,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', 5, 'q', '
 SELECT count(*) FROM alkstore_schedules;
 --> 0
 
--- [schedule] the same spec again keeps the next boundary and replaces queue, payload and options
+-- [schedule] registering the same spec again keeps the next boundary and replaces queue, payload and options
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s) VALUES ('s', '@every 10s', 'q', '1', 7, 5, 60);
 UPDATE test_clock SET now = now + 4;
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s) VALUES ('s', '@every 10s', 'r', '2', -1, 6, 61)
@@ -121,7 +121,7 @@ RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_
 SELECT * FROM alkstore_schedules;
 --> s|@every 10s|r|2|0|3|NULL|1000000010|NULL|1000000000|NULL|NULL
 
--- [schedule] a changed spec starts anew
+-- [schedule] a changed spec restarts the interval from now
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 60s', 'q', '1');
 UPDATE test_clock SET now = now + 4;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 61s', 'q', '1')
@@ -137,7 +137,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1
 RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 --> 1000000064
 
--- [schedule] the same spec again keeps boundaries that were missed
+-- [schedule] registering the same spec again keeps the missed boundaries
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 35;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '2')
@@ -153,7 +153,7 @@ SELECT job_id, payload FROM alkstore_jobs ORDER BY job_id;
 --> 2|2
 --> 3|2
 
--- [schedule] registered again every 20 s, a schedule fires every minute
+-- [schedule] a one-minute schedule still fires every minute if it is registered again every 20 seconds
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 60s', 'q', '1');
 UPDATE test_clock SET now = now + 20;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 60s', 'q', '1');
@@ -190,7 +190,7 @@ SELECT run_at FROM alkstore_jobs ORDER BY job_id;
 --> 1000000060
 --> 1000000120
 
--- [schedule] unscheduled and scheduled, it starts anew
+-- [schedule] a schedule that is removed and registered again restarts its interval
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 60s', 'q', '1');
 UPDATE test_clock SET now = now + 20;
 INSERT INTO alkstore_unschedule(name) VALUES ('s');
@@ -198,7 +198,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 6
 RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
 --> 1000000080
 
--- [schedule] options are those of a job, NULL means the default
+-- [schedule] a schedule accepts the options of a job, and NULL means the default
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s)
 VALUES ('s', '@every 1s', 'q', '1', NULL, NULL, NULL), ('t', '@every 1s', 'q', '1', -2147483648, 1, 1),
   ('u', '@every 1s', 'q', '1', 2147483647, 2147483647, 2147483647);
@@ -251,7 +251,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1
 SELECT * FROM alkstore_schedules;
 --> s|@every 1s|q|1|0|3|NULL|1000000001|NULL|1000000000|NULL|NULL
 
--- [refusals] schedule: names are judged first, then spec, payload and options
+-- [refusals] schedule: names are validated first, then spec, payload and options
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts) VALUES ('', 'x', '', '{', 0, 0);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts) VALUES ('s', 'x', '', '{', 0, 0);
@@ -265,7 +265,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts) VALUES ('s', '@every 1s', 'q', '1', 0, 0);
 --! AK003 invalid_option: max_attempts
 
--- [name] schedule: its own name and its queue's name are refused alike
+-- [name] schedule: the schedule name and the queue name are validated by the same rules
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES (NULL, '@every 1s', 'q', '1');
 --! AK001 invalid_name: name
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('', '@every 1s', 'q', '1');
@@ -329,7 +329,7 @@ SELECT * FROM alkstore_fired;
 SELECT payload FROM alkstore_jobs;
 --> {"b":1, "a":[1.0,1e2], "a":18446744073709551617, "n":"\u0000"}
 
--- [schedule] it belongs to the caller's transaction
+-- [schedule] schedule is part of the caller's transaction
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 BEGIN;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 20s', 'r', '2');
@@ -339,7 +339,7 @@ ROLLBACK;
 SELECT name, spec, queue, payload, next_run_at FROM alkstore_schedules;
 --> s|@every 10s|q|1|1000000010
 
--- [idle] schedule: to register what is registered writes nothing
+-- [idle] schedule: registering an unchanged schedule writes nothing
 INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts, expires_s)
 VALUES ('s', '@every 10s', 'q', '1', 1, 2, 3), ('t', '@every 10s', 'q', '1', NULL, NULL, NULL);
 UPDATE test_clock SET now = now + 5;
@@ -356,7 +356,7 @@ RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [schedule] a difference in any one argument is taken over
+-- [schedule] a change to any single argument is stored
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('t', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 5;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('t', '@every 10s', 'r', '1');
@@ -381,7 +381,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload, priority, max_attempts
 SELECT queue, payload, priority, max_attempts, expires_s, next_run_at FROM alkstore_schedules;
 --> r| 2|1|2|NULL|1000000010
 
--- [start-at] the first boundary is start_at, or if that is past, the first one after now in step with it
+-- [start-at] the first boundary is start_at or, if that is past, the next time that is aligned with start_at
 INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at) VALUES
   ('future', '@every 10s', 'q', '1', 1000000123), ('now', '@every 10s', 'q', '1', 1000000000), ('past', '@every 10s', 'q', '1', 999999993),
   ('whole intervals past', '@every 10s', 'q', '1', 999999990), ('long past', '@every 1d', 'q', '1', -62135596800),
@@ -396,7 +396,7 @@ SELECT name, next_run_at, typeof(next_run_at) FROM alkstore_schedules ORDER BY n
 --> text|1000000007|integer
 --> whole intervals past|1000000010|integer
 
--- [start-at] later boundaries are in step with it
+-- [start-at] later boundaries are aligned with start_at
 INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at) VALUES ('s', '@every 10s', 'q', '1', 1000000003);
 UPDATE test_clock SET now = now + 24;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -407,7 +407,7 @@ SELECT boundary FROM alkstore_fired;
 SELECT next_run_at FROM alkstore_schedules;
 --> 1000000033
 
--- [start-at] the next boundary stays, even if it is past, when it is in step with start_at and the spec is the same
+-- [start-at] an unchanged spec keeps the next boundary, even a past one, if it is aligned with start_at
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 UPDATE test_clock SET now = now + 24;
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -437,7 +437,7 @@ INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at) VALUES ('s',
 INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at) VALUES ('s', '@every 10s', 'q', '1', 'now');
 --! AK003
 
--- [schedule-keys] keys are replaced like options, and refused like those of a job
+-- [schedule-keys] a schedule's keys are replaced like its options, and validated like the keys of a job
 INSERT INTO alkstore_schedule(name, spec, queue, payload, unique_key, serial_key) VALUES ('s', '@every 10s', 'q', '1', 'u', 's');
 SELECT unique_key, serial_key FROM alkstore_schedules;
 --> u|s

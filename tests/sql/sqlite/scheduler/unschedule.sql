@@ -1,4 +1,4 @@
--- [schedule] unschedule: no more boundaries, not even a missed one; jobs that fired stay
+-- [schedule] unschedule: no further boundary fires, not even a missed one, and enqueued jobs are kept
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 10s', 'q', '2');
 UPDATE test_clock SET now = now + 25;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
@@ -17,7 +17,7 @@ SELECT job_id, payload FROM alkstore_jobs ORDER BY job_id;
 --> 4|2
 --> 5|2
 
--- [schedule] unschedule: true once
+-- [schedule] unschedule: only the first call returns true
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
 INSERT INTO alkstore_unschedule(name) VALUES ('s') RETURNING name;
 --> s
@@ -32,7 +32,7 @@ INSERT INTO alkstore_unschedule(name) VALUES ('S'), ('s '), ('ss'), ('q') RETURN
 SELECT total_changes() - changes FROM before;
 --> 0
 
--- [refusals] unschedule: a name that cannot exist is AK001
+-- [refusals] unschedule: an invalid name is AK001
 INSERT INTO alkstore_unschedule(name) VALUES (NULL);
 --! AK001 invalid_name: name
 INSERT INTO alkstore_unschedule DEFAULT VALUES;
@@ -50,7 +50,7 @@ INSERT INTO alkstore_unschedule(name) VALUES (x'73');
 INSERT INTO alkstore_unschedule(name) VALUES (replace(printf('%.127c', 'x'), 'x', 'é')) RETURNING name;
 --> (no rows)
 
--- [name] unschedule: a reserved name is refused
+-- [name] unschedule: a reserved name is rejected
 INSERT INTO alkstore_unschedule(name) VALUES ('__alkstore_');
 --! AK001 invalid_name: name
 INSERT INTO alkstore_unschedule(name) VALUES ('__alkstore_scheduler');
@@ -58,7 +58,7 @@ INSERT INTO alkstore_unschedule(name) VALUES ('__alkstore_scheduler');
 INSERT INTO alkstore_unschedule(name) VALUES ('__alkstore') RETURNING name;
 --> (no rows)
 
--- [schedule] unschedule: many at once are judged one by one
+-- [schedule] unschedule: each name in one statement gets its own result
 INSERT INTO alkstore_schedule(name, spec, queue, payload)
 VALUES ('a', '@every 10s', 'q', '1'), ('b', '@every 10s', 'q', '1'), ('c', '@every 10s', 'q', '1');
 INSERT INTO alkstore_unschedule(name) VALUES ('a'), ('x'), ('c') RETURNING name;

@@ -1,4 +1,4 @@
--- [notify] each message is there for those who listen, in order, once its transaction commits
+-- [notify] listeners can read messages in order once their transaction commits
 BEGIN;
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '2'), ('c', '1');
 SAVEPOINT a;
@@ -25,7 +25,7 @@ INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '"' || replace(printf
 SELECT length(payload) FROM alkstore_messages;
 --> 7999
 
--- [payload] notify: what is not JSON text is refused
+-- [payload] notify: a payload that is not JSON text is rejected
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', NULL);
 --! AK002 invalid_payload
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '');
@@ -33,7 +33,7 @@ INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '');
 SELECT count(*) FROM alkstore_messages;
 --> 0
 
--- [stream-name] notify: a channel's name that cannot exist, or is reserved, is refused
+-- [stream-name] notify: an invalid or reserved channel name is rejected
 INSERT INTO alkstore_notify(channel, payload) VALUES (NULL, '1');
 --! AK001 invalid_name: channel
 INSERT INTO alkstore_notify(channel, payload) VALUES ('', 'x');
@@ -43,7 +43,7 @@ INSERT INTO alkstore_notify(channel, payload) VALUES (printf('%.256c', 'x'), '1'
 INSERT INTO alkstore_notify(channel, payload) VALUES ('__alkstore_c', '1');
 --! AK001 invalid_name: channel
 
--- [listen] a message stays for 300 seconds at least; later ones remove it
+-- [listen] a message is kept for at least 300 seconds, and then deleted by a later notify
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '1'), ('c', '2'), ('d', '3');
 UPDATE test_clock SET now = now + 300;
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '4');
@@ -54,7 +54,7 @@ INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '5'), ('c', '6');
 SELECT group_concat(payload) FROM (SELECT payload FROM alkstore_messages ORDER BY message_id);
 --> 4,5,6
 
--- [listen] the greatest message_id tells what is new, also after all others were removed
+-- [listen] message_id keeps increasing, even after all earlier messages were deleted
 INSERT INTO alkstore_notify(channel, payload) VALUES ('c', '1');
 CREATE TABLE seen AS SELECT max(message_id) AS last FROM alkstore_messages;
 UPDATE test_clock SET now = now + 1000;

@@ -1,4 +1,4 @@
--- [save-offset] the consumer reads on behind the event of that offset, forward or back
+-- [save-offset] a consumer resumes after the saved offset, which can move forward or back
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2'), ('s', '3');
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c'), ('s', 'd');
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset)
@@ -18,7 +18,7 @@ SELECT consumer, count(*) FROM alkstore_unread GROUP BY consumer ORDER BY consum
 --> c|3
 --> d|3
 
--- [save-offset] with after: only if the consumer is still there, else false and nothing changed
+-- [save-offset] if after differs from the current offset, save_offset returns false and changes nothing
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2');
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 CREATE TABLE reader AS SELECT * FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 1;
@@ -34,12 +34,12 @@ SELECT total_changes() - changes FROM before;
 SELECT payload FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 100;
 --> 2
 
--- [save-offset] false without such a consumer
+-- [save-offset] save_offset returns false for an unknown consumer
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'd', 0), ('t', 'c', 0) RETURNING consumer;
 --> (no rows)
 
--- [exactly-once] the offset moves with the work, or neither does
+-- [exactly-once] the offset and the consumer's own writes commit or roll back together
 CREATE TABLE total(amount);
 INSERT INTO total VALUES (0);
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '5'), ('s', '7');
@@ -66,7 +66,7 @@ ROLLBACK;
 SELECT amount FROM total;
 --> 12
 
--- [refusals] save_offset: an offset that no event can have had is refused
+-- [refusals] save_offset: an offset that is NULL, negative or not yet assigned is rejected
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'c', NULL);
@@ -78,7 +78,7 @@ INSERT INTO alkstore_save_offset(stream, consumer, event_offset) SELECT 's', 'c'
 SELECT event_offset FROM alkstore_consumers;
 --> 0
 
--- [refusals] an offset that is no whole number is refused
+-- [refusals] an offset that is not a whole number is rejected
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2');
 INSERT INTO alkstore_subscribe(stream, consumer, after) VALUES ('s', 'c', 1.5);
 --! AK003 invalid_option
@@ -93,7 +93,7 @@ INSERT INTO alkstore_trim_stream(stream, event_offset) VALUES ('s', 1.5);
 SELECT count(*) FROM alkstore_events;
 --> 2
 
--- [stream-name] save_offset: names that cannot exist, or are reserved, are refused
+-- [stream-name] save_offset: invalid or reserved names are rejected
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('', '', -1);
 --! AK001 invalid_name: stream
 INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('__alkstore_s', 'c', 0);

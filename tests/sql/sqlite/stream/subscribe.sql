@@ -1,4 +1,4 @@
--- [subscribe] a new consumer starts at the first event there is
+-- [subscribe] a new consumer starts at the oldest stored event
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2');
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c') RETURNING consumer;
 --> c
@@ -6,7 +6,7 @@ SELECT payload FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 
 --> 1
 --> 2
 
--- [subscribe] or after the given offset: behind the last one it reads only what comes from now on
+-- [subscribe] a new consumer can start after a given offset, and reads only new events if that is the last one
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2'), ('s', '3');
 INSERT INTO alkstore_subscribe(stream, consumer, after)
 SELECT 's', 'from ' || payload, event_offset FROM alkstore_events WHERE payload <> '2' ORDER BY event_offset RETURNING consumer;
@@ -17,14 +17,14 @@ SELECT consumer, group_concat(payload) FROM alkstore_unread GROUP BY consumer OR
 --> from 1|2,3,4
 --> from 3|4
 
--- [subscribe] the stream need not hold anything yet
+-- [subscribe] a consumer can subscribe to an empty stream
 INSERT INTO alkstore_subscribe(stream, consumer, after) VALUES ('s', 'c', 0) RETURNING consumer;
 --> c
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
 SELECT payload, after FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 100;
 --> 1|0
 
--- [subscribe] one that is there stays where it is
+-- [subscribe] subscribing again does not change the consumer's offset
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1'), ('s', '2');
 INSERT INTO alkstore_subscribe(stream, consumer, after) SELECT 's', 'c', event_offset FROM alkstore_events WHERE payload = '1';
 CREATE TABLE before AS SELECT total_changes() AS changes;
@@ -46,7 +46,7 @@ SELECT stream, consumer, payload FROM alkstore_unread ORDER BY stream, consumer;
 --> s|c|1
 --> t|c|2
 
--- [refusals] subscribe: an offset that no event can have had is refused
+-- [refusals] subscribe: an offset that is negative or not yet assigned is rejected
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
 INSERT INTO alkstore_subscribe(stream, consumer, after) VALUES ('s', 'c', -1);
 --! AK003 invalid_option
@@ -55,7 +55,7 @@ INSERT INTO alkstore_subscribe(stream, consumer, after) SELECT 's', 'c', max(eve
 SELECT count(*) FROM alkstore_consumers;
 --> 0
 
--- [stream-name] subscribe: names that cannot exist, or are reserved, are refused
+-- [stream-name] subscribe: invalid or reserved names are rejected
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES (NULL, 'c');
 --! AK001 invalid_name: stream
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('__alkstore_s', 'c');
@@ -67,7 +67,7 @@ INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', printf('%.256c', '
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', '__alkstore_c') RETURNING consumer;
 --> __alkstore_c
 
--- [refusals] subscribe: stream, consumer and after are judged in this order
+-- [refusals] subscribe: stream, consumer and after are validated in this order
 INSERT INTO alkstore_subscribe(stream, consumer, after) VALUES ('', '', -1);
 --! AK001 invalid_name: stream
 INSERT INTO alkstore_subscribe(stream, consumer, after) VALUES ('s', '', -1);

@@ -1,4 +1,4 @@
--- [subscribe] unsubscribe: the consumer is gone with its offset; false when there is none
+-- [subscribe] unsubscribe deletes the consumer and its offset, and returns false for an unknown consumer
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1');
 INSERT INTO alkstore_subscribe(stream, consumer, after) SELECT 's', 'c', event_offset FROM alkstore_events;
 INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'd'), ('t', 'c');
@@ -17,7 +17,7 @@ INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c') RETURNING con
 SELECT payload FROM alkstore_unread WHERE stream = 's' AND consumer = 'c' LIMIT 100;
 --> 1
 
--- [stream-name] unsubscribe: names that cannot exist, or are reserved, are refused
+-- [stream-name] unsubscribe: invalid or reserved names are rejected
 INSERT INTO alkstore_unsubscribe(stream, consumer) VALUES ('', '');
 --! AK001 invalid_name: stream
 INSERT INTO alkstore_unsubscribe(stream, consumer) VALUES ('__alkstore_s', 'c');
