@@ -1,0 +1,122 @@
+"""docs/operations/troubleshooting.md quotes each error exactly, and its remedies work."""
+
+import sqlite3
+import traceback
+from contextlib import closing
+from urllib.parse import unquote, urlsplit
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore.engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
+from alkstore.tasks import App
+from tests.harness import releases
+from tests.python.documents.guides import read
+from tests.python.documents.test_readme import blocks
+from tests.python.sql.postgres.test_upgrade import install_release
+
+PAGE = read("operations/troubleshooting", "text")
+
+
+def quoted(heading):
+    return blocks(PAGE.partition(f"\n### {heading}\n")[2].partition("\n#")[0], "text")
+
+
+def raised(function, *arguments, **options):
+    """Return the last lines of the traceback of a call that fails."""
+    with pytest.raises((alkstore.AlkstoreError, sqlite3.Error, psycopg.Error)) as caught:
+        function(*arguments, **options)
+    return "".join(traceback.format_exception_only(caught.value))
+
+
+def run_worker(target, task_name="shop.other"):
+    """Run a burst worker whose app has one task, and return how often that task ran."""
+    runs = []
+    with closing(App(target)) as app:
+
+        @app.task(name=task_name)
+        def task() -> None:
+            runs.append(task_name)
+
+        app.worker(burst=True).run()
+    return len(runs)
+
+
+def test_database_is_locked(business):
+    write = "INSERT INTO business DEFAULT VALUES"
+    with (
+        alkstore.open(business, busy_timeout_s=0.05) as store,
+        closing(sqlite3.connect(business, isolation_level=None)) as own,
+    ):
+        enqueue = store.queue("emails").enqueue
+        own.execute("BEGIN IMMEDIATE")
+        after_waiting = raised(enqueue, {})
+        assert enqueue({}, tx=own) == 1
+        own.execute("COMMIT")
+
+        own.execute("BEGIN")
+        own.execute("SELECT * FROM business").fetchall()
+        enqueue({})
+        assert quoted("Database is locked") == [after_waiting + raised(own.execute, write)]
+        assert raised(enqueue, {}, tx=own) == after_waiting
+
+
+def test_permission_denied(roles):
+    no_grant = raised(alkstore.open, roles.create())
+    with alkstore.open(roles.create("worker")) as store:
+        one_call = raised(store.queue("emails").enqueue, {})
+    producer = roles.create("producer", "scheduler")
+    at_startup = raised(run_worker, producer)
+    role = unquote(urlsplit(producer).username)
+    assert quoted("Permission denied") == [no_grant, one_call, at_startup.replace(role, "shop")]
+    roles.owner.execute(at_startup.partition("run: ")[2])
+    assert run_worker(producer) == 0
+
+
+def test_unknown_task(store, target, command, caplog):
+    store.queue("default").enqueue({"task": "shop.welcome"}, max_attempts=1)
+    assert run_worker(target) == 0
+    assert quoted("Unknown task") == [f"{m}\n" for m in caplog.messages if "unknown task" in m][:1]
+    assert command("reschedule", "default", "1", "--now")[0] == 0
+    assert run_worker(target, "shop.welcome") == 1
+
+
+def test_not_installed_on_postgres(empty_pg_url):
+    with psycopg.connect(empty_pg_url) as own, pytest.raises(psycopg.Error) as in_sql:
+        own.execute("SELECT alkstore.enqueue('emails', '{}')")
+    in_python = raised(alkstore.open, empty_pg_url)
+    assert quoted("NotInstalled")[0] == f"{in_python}{in_sql.value.diag.message_primary}\n"
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_not_installed_on_sqlite(command, target):
+    no_file = command("stats")[2]
+    with closing(sqlite3.connect(target)) as own, pytest.raises(sqlite3.Error) as in_sql:
+        own.execute("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{}')")
+    printed = f"{no_file}{command('stats')[2]}{in_sql.value}\n"
+    assert quoted("NotInstalled")[1] == printed.replace(target, "app.db")
+    assert (command("install", target)[0], command("stats")[0]) == (0, 0)
+
+
+def version_mismatch():
+    """Return the quoted message, with this package's versions in place of the page's examples."""
+    [message] = quoted("VersionMismatch")
+    message = message.replace("version 0.17.0", f"version {SCHEMA_VERSION}")
+    return message.replace("of 0.16.0", f"of {OLDEST_SCHEMA}")
+
+
+def test_version_mismatch_on_postgres(empty_pg_url):
+    install_release("0.15.0", empty_pg_url)
+    assert raised(alkstore.open, empty_pg_url) == version_mismatch()
+    alkstore.install(empty_pg_url)
+    alkstore.open(empty_pg_url).close()
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_version_mismatch_on_sqlite(command, target):
+    with closing(sqlite3.connect(target)) as own:
+        own.executescript(releases.installer("0.15.0", "sqlite"))
+    assert command("stats")[2] == f"alkstore: {version_mismatch().partition(': ')[2]}"
+    alkstore.open(target).close()
+    assert command("stats")[0] == 0
