@@ -13,7 +13,7 @@ import { work } from "../clients/node/work.mjs";
 type Webhook = { url: string; body: string };
 
 // A shutdown aborts the request through the signal. The job is then released, which does not count toward max_attempts.
-await work(process.argv[2], "webhooks", async (job: { payload: string }, signal: AbortSignal) => {
+await work(process.argv[2], "webhooks", async (job, signal) => {
   const { url, body }: Webhook = JSON.parse(job.payload);
   const response = await fetch(url, { method: "POST", body, signal });
   await response.body?.cancel();

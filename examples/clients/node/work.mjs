@@ -1,76 +1,378 @@
-// A worker loop for Node.js, on PostgreSQL (node-postgres) or SQLite (better-sqlite3). See worker.mjs.
+// A complete worker for Node.js 20 and later, which follows docs/reference/worker-protocol.md. worker.mjs shows how to use it.
+// The types are JSDoc comments, so TypeScript checks them and Node.js needs no build step.
 
+import { randomUUID } from "node:crypto";
 import { hostname } from "node:os";
 import { setImmediate as yieldToEventLoop, setTimeout as sleep } from "node:timers/promises";
+import { inspect } from "node:util";
+import { connect, pause } from "./database.mjs";
+import { queueReport, taskReports } from "./statistics.mjs";
 
-async function postgres(url) {
-  const { default: pg } = await import("pg");
-  const pool = new pg.Pool({ connectionString: url, max: 1 }); // One connection keeps heartbeats and acks in order.
-  pool.on("error", console.error); // An idle connection was lost; the pool opens another.
-  const query = async (sql, values) => (await pool.query(sql, values)).rows[0];
-  return {
-    claim: (...values) =>
-      query(
-        `SELECT job_id, attempt, payload::text, extract(epoch FROM claim_expires_at - claimed_at) AS timeout_s
-         FROM alkstore.claim($1, $2)`,
-        values,
-      ),
-    async call(name, args) {
-      const named = Object.keys(args).map((key, index) => `${key} => $${index + 1}`);
-      return (await query(`SELECT alkstore.${name}(${named}) AS accepted`, Object.values(args))).accepted;
-    },
-    close: () => pool.end(),
-  };
-}
+/** @import { Claimed, ClaimedJob, Database, Outcome } from "./database.mjs" */
+/** @typedef {(job: Job, signal: AbortSignal) => unknown} Handler `signal` is like `job.signal`, but has no grace period. */
 
-async function sqlite(path) {
-  const { default: Database } = await import("better-sqlite3");
-  const db = new Database(path, { fileMustExist: true, timeout: 30_000 });
-  db.defaultSafeIntegers(); // Job ids have 64 bits.
-  const claim = db.prepare(
-    `INSERT INTO alkstore_claim(queue, worker_id) VALUES (?, ?) RETURNING
-       (SELECT job_id FROM alkstore_claimed) AS job_id, (SELECT attempt FROM alkstore_claimed) AS attempt,
-       (SELECT payload FROM alkstore_claimed) AS payload,
-       (SELECT claim_expires_at - claimed_at FROM alkstore_claimed) AS timeout_s`,
-  );
-  return {
-    claim: async (...values) => claim.all(values).find((job) => job.job_id !== null),
-    async call(name, args) {
-      const keys = Object.keys(args);
-      const sql = `INSERT INTO alkstore_${name}(${keys}) VALUES (${keys.map((key) => `:${key}`)}) RETURNING job_id`;
-      return db.prepare(sql).all(args).length > 0;
-    },
-    close: () => db.close(),
-  };
-}
+const DEFAULTS = {
+  concurrency: 1,
+  timeoutMs: Infinity, // The time limit of each attempt.
+  graceMs: 25_000, // How long a shutdown lets handlers run before it aborts `job.signal`.
+  pollMs: 1000, // How often to look for delayed jobs and tenants' jobs, which cause no wake-up.
+  sweepMs: 60_000,
+  listen: true, // Turn this off behind a pooler in transaction or statement mode.
+};
+const CHECK_IN_MS = 10_000;
+const MAX_HEARTBEAT_MS = 10_000; // A heartbeat also detects that the job was cancelled.
+const ALONE_WAIT_MS = 10_000;
 
-// Runs handle(job, signal) for one job at a time, until SIGTERM or SIGINT. The signal tells the handler of the shutdown.
-export async function work(target, queue, handle) {
-  const stop = new AbortController();
-  for (const name of ["SIGTERM", "SIGINT"]) process.once(name, () => stop.abort());
-  const db = await (/^postgres(ql)?:/.test(target) ? postgres : sqlite)(target);
+/** Throw this to move the job to the dead-letter queue without further attempts. */
+export class Fail extends Error {}
 
-  while (!stop.signal.aborted) {
-    const job = await db.claim(queue, `${hostname()}:${process.pid}`);
-    if (!job) {
-      await sleep(500);
-      continue;
-    }
-    const call = async (name, more) => {
-      const accepted = await db.call(name, { queue, job_id: job.job_id, attempt: job.attempt, ...more });
-      if (!accepted) console.error(`job ${job.job_id}: ${name} refused, the claim is no longer valid`);
-    };
-    const heartbeats = setInterval(call, Math.min(Number(job.timeout_s) / 3, 60) * 1000, "heartbeat");
-    let outcome = ["ack"];
-    try {
-      await handle(job, stop.signal);
-    } catch (error) {
-      const interrupted = stop.signal.aborted && error?.name === "AbortError";
-      outcome = interrupted ? ["release"] : ["retry", { error: String(error).replaceAll("\0", "") }];
-    }
-    clearInterval(heartbeats);
-    await call(...outcome);
-    await yieldToEventLoop(); // better-sqlite3 is synchronous, so a backlog could otherwise delay signals.
+/** Throw this to run the job again later, without counting the attempt. */
+export class Snooze extends Error {
+  /** @param {number} seconds */
+  constructor(seconds) {
+    super(`snoozed for ${seconds} s`);
+    if (!(seconds >= 0 && seconds <= 2 ** 31 - 1)) throw new RangeError(`Invalid snooze ${seconds}: expected 0 to 2147483647 seconds.`);
+    this.seconds = Math.ceil(seconds);
   }
-  await db.close();
 }
+
+/**
+ * Runs the jobs of a queue and its tenants until SIGTERM or SIGINT. A job is acked if `handle` returns, and retried if it throws.
+ * @type {(target: string, queue: string, handle: Handler, options?: Partial<typeof DEFAULTS>) => Promise<void>}
+ */
+export async function work(target, queue, handle, options = {}) {
+  if (!target) throw new TypeError("No database: pass a PostgreSQL URL or the path of a SQLite file.");
+  for (const [name, value] of Object.entries(options)) {
+    if (!(name in DEFAULTS)) throw new TypeError(`Unknown option ${name}: expected one of ${Object.keys(DEFAULTS).join(", ")}.`);
+    if (name !== "listen" && !(Number.isInteger(value) && Number(value) >= 1 && Number(value) < 2 ** 31))
+      throw new RangeError(`Invalid ${name} ${value}: expected a whole number from 1 to 2147483647.`);
+  }
+  await new Worker(await connect(target), queue, handle, { ...DEFAULTS, ...options }).run();
+}
+
+/** Claims jobs for the free handlers, and checks in and sweeps in the background. */
+class Worker {
+  instance = randomUUID();
+  id = `${hostname()}:${process.pid}:${this.instance.slice(0, 4)}`;
+  lastRequest = 0;
+  stop = new AbortController();
+  changed = new AbortController(); // Ends the claim loop's sleep.
+  /** @type {Set<string>} The queues that may have a job, in the order of their turns. */
+  turns = new Set();
+  /** @type {Set<Lease>} */
+  running = new Set();
+  /** @type {import("./statistics.mjs").Attempt[]} The attempts that have ended since the last check-in. */
+  attempts = [];
+
+  /** @param {Database} db @param {string} queue @param {Handler} handle @param {typeof DEFAULTS} options */
+  constructor(db, queue, handle, options) {
+    this.db = db;
+    this.queue = queue;
+    this.handle = handle;
+    this.options = options;
+  }
+
+  async run() {
+    const stop = this.stop.signal;
+    const drained = new AbortController();
+    const shutDown = async () => {
+      process.off("SIGTERM", shutDown).off("SIGINT", shutDown); // A second signal ends the process at once.
+      this.stop.abort();
+      this.changed.abort();
+      for (const lease of this.running) lease.interrupted.abort();
+      if (await pause(this.options.graceMs, drained.signal)) for (const lease of this.running) lease.abort();
+    };
+    process.on("SIGTERM", shutDown).on("SIGINT", shutDown);
+    const background = [
+      repeat("poll", this.options.pollMs, stop, () => this.poll()),
+      repeat("sweep", this.options.sweepMs, stop, () => this.sweep()),
+      repeat("check-in", CHECK_IN_MS, drained.signal, () => this.checkIn()),
+      this.options.listen && repeat("listen", 1000, stop, () => this.db.listen(this.queue, () => this.wake(this.queue), stop)),
+    ];
+    try {
+      while (!stop.aborted) {
+        const [queue] = this.turns;
+        if (queue !== undefined && this.freeHandlers() > 0) await this.takeTurn(queue);
+        else await this.waitForChange();
+        await yieldToEventLoop(); // better-sqlite3 is synchronous, so a backlog could otherwise delay signals and heartbeats.
+      }
+    } finally {
+      if (!stop.aborted) shutDown(); // After a permanent error, such as a missing privilege.
+      while (this.running.size > 0) await this.waitForChange();
+      drained.abort();
+      await Promise.all(background);
+      await this.checkIn()
+        .then(() => this.db.call("check_out", { worker_id: this.id }))
+        .catch((error) => logFailure("check-out", error));
+      await this.db.close();
+    }
+  }
+
+  freeHandlers() {
+    return [...this.running].some((lease) => lease.job.alone) ? 0 : this.options.concurrency - this.running.size;
+  }
+
+  /** @param {string} queue Gets a turn after the others, unless it is already waiting for one. */
+  wake(queue) {
+    this.turns.add(queue);
+    if (!this.changed.signal.aborted) this.changed.abort();
+  }
+
+  waitForChange(ms = 60_000) {
+    this.changed = new AbortController();
+    return pause(ms, this.changed.signal);
+  }
+
+  async poll() {
+    this.wake(this.queue);
+    const startedAt = performance.now();
+    for (const queue of await this.db.activeTenants(this.queue)) {
+      // This tenant's jobs report dead jobs to the hooks of Python workers.
+      if (queue !== `${this.queue}/tenant=__alkstore_notices`) this.wake(queue);
+    }
+    await pause(Math.min(5 * (performance.now() - startedAt), 5000), this.stop.signal); // Thousands of tenants are listed less often.
+  }
+
+  /** @param {string} queue Gets its share of the free handlers. */
+  async takeTurn(queue) {
+    let aloneAt = Infinity; // When to stop waiting for the running jobs, so that a long one cannot block the queue.
+    for (let locked = 0; !this.stop.signal.aborted; ) {
+      this.turns.delete(queue); // Before the claim, so that a wake-up during the claim is not lost.
+      const n = Math.ceil(this.freeHandlers() / (this.turns.size + 1));
+      const { jobs, stoppedBy } = await this.claim(queue, n, this.running.size === 0 || performance.now() > aloneAt);
+      for (const job of jobs) this.runJob(job);
+      if (jobs.length > 0) {
+        this.turns.delete(queue); // Move to the back, even after a wake-up.
+        return this.wake(queue);
+      }
+      // In these three cases the queue keeps its turn. Otherwise it waits for a wake-up, a poll or the end of one of its jobs.
+      aloneAt = stoppedBy === "alone" ? Math.min(aloneAt, performance.now() + ALONE_WAIT_MS) : Infinity;
+      if (stoppedBy === "alone" || stoppedBy === "shared_limit") await this.waitForChange(250);
+      else if (stoppedBy === "locked" && ++locked <= 5) await sleep(2 ** locked);
+      else return;
+    }
+  }
+
+  /** @type {(queue: string, n: number, idle: boolean) => Promise<Claimed>} */
+  async claim(queue, n, idle) {
+    const request = { queue, instance: this.instance, request: ++this.lastRequest };
+    try {
+      return await this.db.claim({ ...request, worker_id: this.id, n, idle });
+    } catch (error) {
+      if (!this.db.isTransient(error)) throw error;
+      logFailure("claim", error);
+    }
+    // The claim may have committed although its reply was lost. Its jobs would then lapse without having run.
+    await sleep(100);
+    const found = await retry(this.db, "find_claims", () => this.db.findClaims(request), () => !this.stop.signal.aborted);
+    this.wake(queue);
+    return { jobs: found.map((job) => ({ ...job, recovered: true })) };
+  }
+
+  /** @param {ClaimedJob} claimed */
+  async runJob(claimed) {
+    const lease = new Lease(this.db, claimed);
+    this.running.add(lease);
+    if (claimed.recovered) await lease.send({ outcome: "heartbeat" }); // An unknown part of the lease has passed.
+    await lease.send(this.stop.signal.aborted || lease.isLost ? { outcome: "release" } : await this.runHandler(lease));
+    this.running.delete(lease);
+    this.wake(claimed.queue); // The job may have held a limit's slot, a serial key or its parent.
+  }
+
+  /** @type {(lease: Lease) => Promise<Outcome>} */
+  async runHandler(lease) {
+    const { handle, options: { timeoutMs } } = this;
+    const job = new Job(lease);
+    const ended = new AbortController();
+    const heartbeats = lease.sendHeartbeats(ended.signal);
+    const timeOut = () => lease.abort(new DOMException(`the handler ran for more than ${timeoutMs} ms`, "TimeoutError"));
+    const timer = timeoutMs < Infinity ? setTimeout(timeOut, timeoutMs) : undefined;
+    const startedAt = performance.now();
+    /** @type {Outcome} */
+    let result = { outcome: "ack" };
+    try {
+      await handle(job, lease.interrupted.signal);
+    } catch (error) {
+      result = outcomeOf(error, lease);
+    }
+    if (result.outcome !== "release") {
+      const [tookMs, waitedMs] = [Math.round(performance.now() - startedAt), Math.max(0, lease.job.waited_s * 1000)];
+      this.attempts.push({ task: toText(job.task ?? ""), outcome: result.outcome, tookMs, waitedMs });
+    }
+    clearTimeout(timer);
+    ended.abort();
+    await heartbeats; // A heartbeat that arrived after the ack would look like a lost claim.
+    return result;
+  }
+
+  // Tenants count under their base queue. A report that fails is dropped, because repeating it could count attempts twice.
+  async checkIn() {
+    const attempts = this.attempts.splice(0);
+    const status = { worker_id: this.id, queue: this.queue, handlers: this.options.concurrency, busy: this.running.size };
+    await this.db.call("check_in", { ...status, ...queueReport(attempts) });
+    if (attempts.length > 0) await this.db.call("check_in_tasks", { queue: this.queue, tasks: JSON.stringify(taskReports(attempts)) });
+  }
+
+  async sweep() {
+    while (!this.stop.signal.aborted) {
+      const startedAt = performance.now();
+      if (!(await this.db.sweep(this.queue, 1000))) return;
+      await pause(performance.now() - startedAt, this.stop.signal); // On SQLite, this lets other writers take the lock.
+    }
+  }
+}
+
+/** The claim on one job. It sends the heartbeats and the outcome, and aborts the handler if the claim is lost. */
+class Lease {
+  aborted = new AbortController(); // `job.signal`
+  interrupted = new AbortController(); // The handler's second argument.
+  renewedAt = performance.now();
+  isLost = false;
+
+  /** @param {Database} db @param {ClaimedJob} job */
+  constructor(db, job) {
+    this.db = db;
+    this.job = job;
+    this.claim = { queue: job.queue, job_id: job.job_id, attempt: job.attempt };
+  }
+
+  /** @param {Error} [reason] By default an AbortError. */
+  abort(reason) {
+    this.aborted.abort(reason);
+    this.interrupted.abort(reason);
+  }
+
+  /** @param {string} why */
+  lose(why) {
+    if (!this.isLost) console.error(`job ${this.job.job_id}: ${why}`);
+    this.isLost = true;
+    this.abort();
+  }
+
+  /** @type {<T>(name: string, call: () => Promise<T>) => Promise<T>} Repeats an idempotent call while the lease lasts. */
+  retry(name, call) {
+    const lasts = () => performance.now() < this.renewedAt + this.job.timeout_s * 1000;
+    return retry(this.db, `job ${this.job.job_id}: ${name}`, call, lasts);
+  }
+
+  /** @param {AbortSignal} ended */
+  async sendHeartbeats(ended) {
+    const intervalMs = Math.min((this.job.timeout_s * 1000) / 3, MAX_HEARTBEAT_MS);
+    while (await pause(intervalMs, ended)) await this.send({ outcome: "heartbeat" });
+  }
+
+  /** @param {Outcome} outcome */
+  async send(outcome) {
+    const name = outcome.outcome;
+    try {
+      for (let waitMs = 10; !this.isLost; waitMs = Math.min(2 * waitMs, 500)) {
+        const result = await this.retry(name, () => this.db.settle(this.claim, outcome));
+        if (result === "accepted") break;
+        if (result === "rejected") return this.lose(`${name} refused, the claim is no longer valid`);
+        await sleep(waitMs); // Another transaction has locked the job.
+      }
+      this.renewedAt = performance.now();
+    } catch (error) {
+      this.lose(`${name} failed, giving up the claim: ${error}`);
+    }
+  }
+
+  /** @type {(name: string, args: object) => Promise<void>} Makes a call that needs a valid claim, and throws if it is refused. */
+  async call(name, args) {
+    if (await this.retry(name, () => this.db.call(name, { ...this.claim, ...args }))) return;
+    this.lose(`${name} refused, the claim is no longer valid`);
+    throw this.aborted.signal.reason;
+  }
+}
+
+/** What a handler receives. */
+export class Job {
+  #lease;
+  /** @type {string | undefined} Set this to count the attempt under a task name on the dashboard. */
+  task;
+
+  /** @param {Lease} lease */
+  constructor(lease) {
+    this.#lease = lease;
+    this.job_id = lease.job.job_id;
+    this.attempt = lease.job.attempt;
+    this.timeout_s = lease.job.timeout_s;
+    this.queue = lease.job.queue;
+    this.tenant = /\/tenant=(.*)/s.exec(this.queue)?.[1];
+    /** JSON text. */
+    this.payload = lease.job.payload;
+    /** Aborts if the job is cancelled, loses its claim, exceeds `timeoutMs` or outlasts a shutdown's `graceMs`. */
+    this.signal = lease.aborted.signal;
+  }
+
+  /** @param {unknown} progress */
+  setProgress(progress) {
+    return this.#lease.call("set_progress", { progress: toJson(progress) });
+  }
+
+  /** @returns {Promise<unknown>} The latest progress, also of an earlier attempt, or null. */
+  async getProgress() {
+    return fromJson(await this.#lease.retry("get_status", () => this.#lease.db.getProgress(this)));
+  }
+
+  /** @param {unknown} result Becomes visible with the ack. The queue must have history. */
+  setResult(result) {
+    return this.#lease.call("set_result", { result: toJson(result) });
+  }
+
+  /**
+   * Enqueues children in this job's queue, and a parent that runs after them. Returns the parent's ID.
+   * @param {unknown} parent @param {unknown[]} children
+   */
+  createBatch(parent, children) {
+    return this.#lease.db.createBatch(this.queue, toJson(parent), children.map(toJson));
+  }
+
+  /** Returns the counts of this job's children, or undefined if it has none. A parent runs even if children died. */
+  getBatch() {
+    return this.#lease.retry("get_batch", () => this.#lease.db.getBatch(this));
+  }
+
+  /** @returns {Promise<unknown[]>} The results that this job's children stored, in ID order. */
+  async childResults() {
+    return (await this.#lease.retry("get_child_results", () => this.#lease.db.childResults(this))).map(fromJson);
+  }
+}
+
+/** @type {(error: unknown, lease: Lease) => Outcome} */
+function outcomeOf(error, lease) {
+  if (error instanceof Snooze) return { outcome: "release", delay_s: error.seconds };
+  if (error instanceof Fail) return { outcome: "fail", error: toText(error.message) };
+  const { reason } = lease.aborted.signal;
+  if (reason?.name === "TimeoutError") return { outcome: "retry", error: toText(reason) };
+  if (lease.interrupted.signal.aborted && error instanceof Error && error.name === "AbortError") return { outcome: "release" };
+  return { outcome: "retry", error: toText(error) };
+}
+
+/** @type {<T>(db: Database, name: string, call: () => Promise<T>, mayRetry: () => boolean) => Promise<T>} */
+async function retry(db, name, call, mayRetry) {
+  for (let waitMs = 100; ; waitMs = Math.min(2 * waitMs, 2000)) {
+    try {
+      return await call();
+    } catch (error) {
+      if (!db.isTransient(error) || !mayRetry()) throw error;
+      logFailure(name, error);
+    }
+    await sleep(waitMs);
+  }
+}
+
+/** @type {(name: string, intervalMs: number, stop: AbortSignal, step: () => Promise<void>) => Promise<void>} */
+async function repeat(name, intervalMs, stop, step) {
+  do await step().catch((error) => logFailure(name, error));
+  while (await pause(intervalMs, stop));
+}
+
+/** @type {(name: string, error: unknown) => void} */
+const logFailure = (name, error) => console.error(`${name} failed: ${error instanceof AggregateError ? error.errors : error}`);
+/** @type {(value: unknown) => string} The database accepts neither NUL nor unpaired surrogates. */
+const toText = (value) => (typeof value === "string" || value instanceof Error ? String(value) : inspect(value)).replace(/[\0\p{Cs}]/gu, "");
+/** @type {(value: unknown) => string} */
+const toJson = (value) => JSON.stringify(value) ?? "null";
+/** @type {(text: string | null) => unknown} */
+const fromJson = (text) => JSON.parse(text ?? "null");

@@ -1,17 +1,26 @@
-// Posts each job of the queue "webhooks" to WEBHOOK_URL.
+// Posts each job of the queue "webhooks" and its tenants to WEBHOOK_URL.
 //
 //     npm install pg  # or better-sqlite3
 //     node worker.mjs postgresql://localhost/app  # or app.db
+//
+// Set CONCURRENCY to run several jobs at once, and LISTEN=off behind PgBouncer in transaction or statement mode.
 
 import { work } from "./work.mjs";
 
-await work(process.argv[2], "webhooks", async (job) => {
-  const response = await fetch(process.env.WEBHOOK_URL, {
+const { WEBHOOK_URL = "", CONCURRENCY = "1", LISTEN } = process.env;
+if (!WEBHOOK_URL) throw new Error("Set WEBHOOK_URL to the address that receives the jobs.");
+
+/** @param {import("./work.mjs").Job} job */
+async function deliver(job) {
+  job.task = "deliver";
+  const response = await fetch(WEBHOOK_URL, {
     method: "POST",
     headers: { "Content-Type": "application/json", "Idempotency-Key": String(job.job_id) },
     body: job.payload, // JSON text
-    signal: AbortSignal.timeout(60_000),
+    signal: job.signal,
   });
   const text = await response.text();
   if (!response.ok) throw new Error(`status ${response.status}: ${text}`);
-});
+}
+
+await work(process.argv[2], "webhooks", deliver, { concurrency: Number(CONCURRENCY), timeoutMs: 60_000, listen: LISTEN !== "off" });

@@ -1,8 +1,12 @@
 """Fixtures for the tests of other languages and migration tools: `make test-clients`."""
 
+from contextlib import closing
 from pathlib import Path
 
 import pytest
+
+from tests.python.helpers.languages import Receiver
+from tests.python.helpers.roles import Roles
 
 NODE_MODULES = Path(__file__).parents[3] / "build" / "clients" / "node_modules"
 
@@ -13,3 +17,19 @@ def node_project(tmp_path):
     assert NODE_MODULES.is_dir(), "the npm packages are missing: run `make test-clients`"
     (tmp_path / "node_modules").symlink_to(NODE_MODULES)
     return tmp_path
+
+
+@pytest.fixture
+def receiver():
+    with Receiver() as receiver:
+        yield receiver
+
+
+@pytest.fixture
+def worker_target(engine, target, store):
+    """The database, on PostgreSQL for a role that has only the grant that the guide names."""
+    if engine == "sqlite":
+        yield target
+        return
+    with closing(Roles(target)) as roles:
+        yield roles.create("worker")

@@ -5,6 +5,7 @@ import queue
 import re
 import subprocess
 import threading
+from contextlib import suppress
 from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 from pathlib import Path
 
@@ -32,6 +33,8 @@ def output(*command, cwd=None, **environment):
 
 class Receiver(ThreadingHTTPServer):
     """A webhook endpoint that holds each request until the test answers it."""
+
+    request_queue_size = 64
 
     def __init__(self):
         super().__init__(("127.0.0.1", 0), Request)
@@ -62,8 +65,9 @@ class Request(BaseHTTPRequestHandler):
         self.send_header("Content-Type", "text/plain; charset=utf-8")
         self.send_header("Content-Length", str(len(text.encode())))
         self.send_header("Connection", "close")
-        self.end_headers()
-        self.wfile.write(text.encode())
+        with suppress(ConnectionError):  # A worker that loses its claim may abort the request.
+            self.end_headers()
+            self.wfile.write(text.encode())
         self._answered.set()
 
     def log_message(self, *_):

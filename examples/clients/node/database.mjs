@@ -1,0 +1,180 @@
+// The worker's SQL, for PostgreSQL (node-postgres) and SQLite (better-sqlite3). Each method is one transaction.
+
+import { setTimeout as sleep } from "node:timers/promises";
+
+/**
+ * @typedef {string | bigint} Int64 A string on PostgreSQL and a bigint on SQLite. A number would round a job ID.
+ * @typedef {{ queue: string, job_id: Int64, attempt: number | Int64 }} Claim
+ * @typedef {Claim & { payload: string, alone: boolean | bigint, timeout_s: number, waited_s: number, recovered?: true }} ClaimedJob
+ * @typedef {{ queue: string, instance: string, request: number }} Request
+ * @typedef {{ jobs: ClaimedJob[], stoppedBy?: string | null }} Claimed
+ * @typedef {{ outcome: "ack" | "retry" | "fail" | "release" | "heartbeat", error?: string, delay_s?: number }} Outcome
+ * @typedef {{ total: number, succeeded: number, dead: number, cancelled: number }} Batch
+ *
+ * @typedef {object} Database
+ * @property {(request: Request & { worker_id: string, n: number, idle: boolean }) => Promise<Claimed>} claim
+ * @property {(request: Request) => Promise<ClaimedJob[]>} findClaims
+ * @property {(claim: Claim, outcome: Outcome) => Promise<"accepted" | "rejected" | "locked">} settle
+ * @property {(name: string, args: object) => Promise<boolean>} call Makes a call whose result is a boolean or nothing.
+ * @property {(queue: string) => Promise<string[]>} activeTenants
+ * @property {(queue: string, n: number) => Promise<boolean>} sweep Returns true if more rows may remain.
+ * @property {(claim: Claim) => Promise<string | null>} getProgress
+ * @property {(claim: Claim) => Promise<Batch | undefined>} getBatch
+ * @property {(claim: Claim) => Promise<(string | null)[]>} childResults
+ * @property {(queue: string, parent: string, children: string[]) => Promise<Int64>} createBatch
+ * @property {(queue: string, wake: () => void, stop: AbortSignal) => Promise<void>} listen Runs until `stop` or an error.
+ * @property {(error: unknown) => boolean} isTransient Whether the call that failed may succeed later.
+ * @property {() => unknown} close
+ */
+
+const TIMEOUT_MS = 15_000;
+const BATCH_COUNTS = ["total", "succeeded", "dead", "cancelled"].map((name) => `CAST(${name} AS float) AS ${name}`);
+
+/** @param {string} target A PostgreSQL URL or the path of a SQLite file. */
+export const connect = (target) => (/^postgres(ql)?:/.test(target) ? postgres(target) : sqlite(target));
+
+/** @type {(ms: number, signal: AbortSignal) => Promise<boolean>} Sleeps, and returns false if the signal ended the sleep. */
+export const pause = (ms, signal) => sleep(ms, true, { signal }).catch(() => false);
+
+/** @type {(url: string) => Promise<Database>} */
+async function postgres(url) {
+  const { default: pg } = await import("pg");
+  // Without timeouts, a connection that died silently would block its call for many minutes.
+  const settings = { connectionString: url, connectionTimeoutMillis: TIMEOUT_MS, query_timeout: TIMEOUT_MS };
+  const pool = new pg.Pool(settings);
+  pool.on("error", () => {}); // An idle connection was lost; the pool opens another.
+
+  /** @type {(columns: string | string[], name: string, args: object) => Promise<any[]>} */
+  async function select(columns, name, args) {
+    const named = Object.keys(args).map((key, index) => `${key} => $${index + 1}`);
+    return (await pool.query(`SELECT ${columns} FROM alkstore.${name}(${named}) AS value`, Object.values(args))).rows;
+  }
+  const jobColumns = `queue, job_id, attempt, payload::text, alone,
+    date_part('epoch', claim_expires_at - claimed_at) AS timeout_s,
+    date_part('epoch', claimed_at - greatest(run_at, created_at)) AS waited_s`;
+
+  return {
+    async claim(request) {
+      const rows = await select([jobColumns, "stopped_by"], "claim_with_capacity", request);
+      return { jobs: rows.filter((row) => row.job_id !== null), stoppedBy: rows.at(-1)?.stopped_by };
+    },
+    findClaims: (request) => select(jobColumns, "find_claims", request),
+    // Unlike ack or heartbeat, settle_batch does not hold a connection while another transaction has locked the job.
+    async settle({ queue, job_id, attempt }, { outcome, error, delay_s }) {
+      const args = { queue, job_ids: [job_id], attempts: [attempt], outcomes: [outcome], errors: [error], delays_s: [delay_s] };
+      return (await select("result", "settle_batch", args))[0].result;
+    },
+    call: async (name, args) => (await select("value", name, args))[0].value !== false,
+    activeTenants: async (queue) => (await select("value", "active_tenants", { queue })).map((row) => row.value),
+    sweep: async (queue, n) => Number((await select("greatest(expired, pruned) AS n", "sweep_expired", { queue, n }))[0].n) >= n,
+    getProgress: async ({ queue, job_id }) => (await select("progress::text", "get_status", { queue, job_id }))[0].progress,
+    getBatch: async ({ queue, job_id }) => (await select(BATCH_COUNTS, "get_batch", { queue, job_id }))[0],
+    childResults: async ({ queue, job_id }) =>
+      (await select("result::text", "get_child_results", { queue, job_id })).map((row) => row.result),
+    async createBatch(queue, parent, children) {
+      // Reading `parent` in the subquery ensures that the parent gets the lowest ID.
+      const sql = `WITH parent AS (SELECT alkstore.enqueue($1, $2) AS id)
+        SELECT id, alkstore.add_children($1, id, $1, ARRAY(SELECT alkstore.enqueue_batch($1, $3) FROM parent)) FROM parent`;
+      return (await pool.query(sql, [queue, parent, `[${children}]`])).rows[0].id;
+    },
+    async listen(queue, wake, stop) {
+      const client = new pg.Client(settings); // Not from the pool, which closes idle connections.
+      const ended = new AbortController();
+      const end = () => ended.abort();
+      stop.addEventListener("abort", end);
+      client.on("error", end).on("notification", wake);
+      try {
+        await client.connect();
+        const { rows } = await client.query("SELECT alkstore.wake_channel($1) AS channel", [queue]);
+        await client.query(`LISTEN ${client.escapeIdentifier(rows[0].channel)}`);
+        wake(); // A job may have arrived while no connection was listening.
+        while (await pause(30_000, ended.signal)) await client.query("SELECT 1"); // Detects a dead connection.
+      } finally {
+        stop.removeEventListener("abort", end);
+        client.end(); // A dead connection would never confirm this, so the socket is closed at once.
+        client.connection.stream.destroy();
+      }
+    },
+    // Network errors and timeouts have no SQLSTATE. An invalid URL is a TypeError.
+    isTransient: (error) =>
+      error instanceof pg.DatabaseError ? /^(08|40|53|55|57|58|25006)/.test(error.code ?? "") : !(error instanceof TypeError),
+    close: () => pool.end(),
+  };
+}
+
+/** @type {(path: string) => Promise<Database>} */
+async function sqlite(path) {
+  const { default: Sqlite } = await import("better-sqlite3");
+  // The driver blocks the event loop while it waits for a lock, so it waits briefly and `whenFree` tries again.
+  const db = new Sqlite(path, { fileMustExist: true, timeout: 20 }).defaultSafeIntegers();
+  /** @type {Database["isTransient"]} */
+  const isTransient = (error) => error instanceof Sqlite.SqliteError && /^SQLITE_(BUSY|LOCKED)/.test(error.code);
+
+  /** @type {<T>(run: () => T) => Promise<T>} */
+  async function whenFree(run) {
+    for (const deadline = performance.now() + TIMEOUT_MS; ; await sleep(5)) {
+      try {
+        return run();
+      } catch (error) {
+        if (!isTransient(error) || performance.now() > deadline) throw error;
+      }
+    }
+  }
+  /** @type {Record<string, import("better-sqlite3").Statement>} Preparing a call compiles its triggers, which is slow. */
+  const statements = {};
+  /** @type {(sql: string, ...values: unknown[]) => any[]} */
+  const all = (sql, ...values) => (statements[sql] ??= db.prepare(sql)).all(...values);
+  /** @type {(sql: string, ...values: unknown[]) => Promise<any[]>} */
+  const read = (sql, ...values) => whenFree(() => all(sql, ...values));
+  /** @type {<T>(run: () => T) => Promise<T>} */
+  const write = (run) => whenFree(() => db.transaction(run).immediate());
+  /** @type {(name: string, args: object, returning?: string) => any[]} */
+  function insert(name, args, returning = "1") {
+    const values = Object.values(args).map((value) => (Array.isArray(value) ? JSON.stringify(value) : value));
+    return all(`INSERT INTO alkstore_${name}(${Object.keys(args)}) VALUES (${values.map(() => "?")}) RETURNING ${returning}`, ...values);
+  }
+  /** @type {Database["call"]} */
+  const call = (name, args) => write(() => insert(name, args).length > 0);
+  // JSON.parse would round the IDs in alkstore_claimed_json.
+  const claimedJobs = `SELECT queue, job_id, attempt, payload, alone, CAST(claim_expires_at - claimed_at AS float) AS timeout_s,
+    CAST(claimed_at - max(run_at, created_at) AS float) AS waited_s FROM alkstore_claimed`;
+
+  return {
+    claim: (request) =>
+      write(() => {
+        insert("claim_with_capacity", { ...request, idle: Number(request.idle) });
+        return { jobs: all(claimedJobs), stoppedBy: all("SELECT stopped_by FROM alkstore_claim_stop")[0]?.stopped_by };
+      }),
+    findClaims: async () => [], // A claim that failed was rolled back: there is no network to lose its reply.
+    settle: async (claim, outcome) => ((await call("settle_batch", { ...claim, ...outcome })) ? "accepted" : "rejected"),
+    call,
+    activeTenants: async (queue) =>
+      (await read("SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = ?", queue)).map((row) => row.tenant_queue),
+    sweep: (queue, n) =>
+      write(() => insert("sweep_expired", { queue, n }, "(SELECT max(expired, pruned) FROM alkstore_swept) AS n")[0].n >= n),
+    getProgress: async ({ job_id }) => (await read("SELECT progress FROM alkstore_status WHERE job_id = ?", job_id))[0]?.progress ?? null,
+    getBatch: async ({ queue, job_id }) =>
+      (await read(`SELECT ${BATCH_COUNTS} FROM alkstore_batches WHERE queue = ? AND job_id = ?`, queue, job_id))[0],
+    async childResults({ queue, job_id }) {
+      const sql = "SELECT result FROM alkstore_child_results WHERE parent_queue = ? AND parent_id = ? ORDER BY job_id";
+      return (await read(sql, queue, job_id)).map((row) => row.result);
+    },
+    createBatch: (queue, parent, children) =>
+      write(() => {
+        const [job_id, ...childIds] = [parent, ...children].map((payload) => insert("enqueue", { queue, payload }, "job_id")[0].job_id);
+        for (const child_id of childIds) insert("add_children", { queue, job_id, child_queue: queue, child_id });
+        return job_id;
+      }),
+    // SQLite has no notifications, but data_version changes when another connection commits.
+    async listen(queue, wake, stop) {
+      for (let seen; await pause(50, stop); ) {
+        const [{ data_version }] = await read("PRAGMA data_version");
+        if (data_version === seen) continue;
+        seen = data_version;
+        if ((await read("SELECT 1 FROM alkstore_next_due WHERE queue = ? AND next_due <= unixepoch()", queue)).length) wake();
+      }
+    },
+    isTransient,
+    close: () => db.close(),
+  };
+}

@@ -1,0 +1,344 @@
+"""The Node.js example follows docs/reference/worker-protocol.md. See also test_workers.py."""
+
+import json
+import shutil
+import subprocess
+from contextlib import ExitStack
+from urllib.parse import urlsplit
+
+import psycopg
+import pytest
+
+from tests.harness.pgbouncer import PgBouncer
+from tests.harness.proxy import Proxy
+from tests.python.helpers.languages import ENVIRONMENT, ROOT, output, snippet
+from tests.python.helpers.waiting import until
+from tests.python.helpers.workers import execute, is_gone, running
+
+on_postgres = pytest.mark.parametrize("engine", ["postgres"])
+on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
+NEVER_MS = 3_600_000
+
+# Posts each job to the test. The text of the answer becomes the job's progress.
+PROBE = """
+import { work } from "./work.mjs";
+await work(process.argv[2], "webhooks", async (job) => {
+  const headers = { tenant: job.tenant ?? "", progress: String(await job.getProgress()) };
+  const request = { method: "POST", headers, body: job.payload, signal: job.signal };
+  const response = await fetch(process.env.WEBHOOK_URL, request);
+  const text = await response.text();
+  if (text) await job.setProgress(text);
+  if (!response.ok) throw { status: response.status };
+}, JSON.parse(process.argv[3]));
+"""
+
+
+@pytest.fixture
+def folder(node_project):
+    """A copy of the example, with the guide's program."""
+    folder = shutil.copytree(ROOT / "examples/clients/node", node_project / "clients/node")
+    (folder / "guide.mjs").write_text(snippet("Use the Node.js worker"))
+    return folder
+
+
+@pytest.fixture
+def start(folder, worker_target, receiver):
+    """A function that starts a program, by default the probe with the given options."""
+    (folder / "probe.mjs").write_text(PROBE)
+    with ExitStack() as stack:
+
+        def start(target=worker_target, program="probe.mjs", env=None, **options):
+            process = subprocess.Popen(
+                ["node", folder / program, target, json.dumps(options)],
+                env=ENVIRONMENT | {"WEBHOOK_URL": receiver.url} | (env or {}),
+                stderr=subprocess.PIPE,
+                text=True,
+            )
+            stack.enter_context(process)
+            stack.callback(process.kill)
+            return process
+
+        yield start
+
+
+@pytest.fixture
+def webhooks(store):
+    return store.queue("webhooks", backoff_base_s=0)
+
+
+@pytest.fixture
+def select(store, engine):
+    prefix = "alkstore." if engine == "postgres" else "alkstore_"
+    return lambda columns, view: execute(store, f"SELECT {columns} FROM {prefix}{view}")
+
+
+@pytest.fixture
+def proxy(target):
+    with Proxy("127.0.0.1", urlsplit(target).port) as proxy:
+        yield proxy
+
+
+def shut_down(worker):
+    """Stops the worker gracefully, and returns its log."""
+    worker.terminate()
+    log = worker.communicate(timeout=60)[1]
+    assert worker.returncode == 0, log
+    return log
+
+
+def test_the_examples_pass_strict_type_checks(folder, node_project):
+    typescript = shutil.copytree(ROOT / "examples/typescript", node_project / "typescript")
+    flags = "--strict --noEmit --allowJs --checkJs --skipLibCheck --module nodenext --lib es2023"
+    sources = [*folder.glob("*.mjs"), typescript / "worker.mts"]
+    command = ["node_modules/.bin/tsc", *flags.split(), *sources]
+    done = subprocess.run(command, cwd=node_project, capture_output=True, text=True, timeout=300)
+    assert done.returncode == 0, done.stdout + done.stderr
+
+
+def test_node_and_python_workers_share_a_queue_and_its_tenants(
+    store, clock, webhooks, receiver, start, select
+):
+    queues = [webhooks, webhooks.tenant("acme"), webhooks.tenant("日本")]
+    for number in range(30):
+        queues[number % 3].enqueue(number)
+    worker = start(program="worker.mjs", env={"CONCURRENCY": "3"})
+    held = [receiver.next() for _ in range(3)]
+    until(lambda: select("queue, handlers", "workers") == [("webhooks", 3)])
+    assert select("count(*)", "jobs WHERE state = 'processing'") == [(3,)]
+    by_node, by_python = [], []
+
+    def handle(job):
+        """Lets one of the Node.js worker's jobs finish too, so that the two keep competing."""
+        by_python.append(job.payload)
+        if len(by_python) <= 10:
+            held[0].answer(200)
+            by_node.append(held.pop(0))
+            held.append(receiver.next())
+
+    with running(store, {"webhooks": handle}, tenants=True, concurrency=1, prefetch=0):
+        until(lambda: len(by_python) == 17)
+    for request in held:
+        request.answer(200)
+    assert shut_down(worker) == ""
+    assert sorted(by_python + [int(each.body) for each in by_node + held]) == list(range(30))
+    assert select("job_id", "jobs") == []
+    assert select("queue, done", "task_activity WHERE task = 'deliver'") == [("webhooks", 13)]
+    assert select("1", "workers WHERE handlers = 3") == []
+
+
+def test_tenants_take_turns_under_a_shared_limit_and_notices_are_left(webhooks, receiver, start):
+    webhooks.set_shared_limit(concurrency=1)
+    notices = webhooks.tenant("__alkstore_notices")
+    notice = notices.enqueue(None)
+    for tenant in "abc":
+        webhooks.tenant(tenant).enqueue_batch([1, 2, 3])
+    worker, order = start(concurrency=4), []
+    for _ in range(9):
+        request = receiver.next()
+        order.append(request.headers["tenant"])
+        request.answer(200)
+    assert shut_down(worker) == ""
+    assert order == order[:3] * 3
+    assert notices.get_job(notice).attempts == 0
+
+
+def test_the_guide_runs_batches_and_reports_its_tasks(
+    engine, target, store, request, start, select
+):
+    reports = store.queue("reports", max_attempts=1)
+    reports.set_history(keep_s=3600)
+    acme = reports.tenant("acme")
+    unknown = acme.enqueue({"task": "newer"})
+    for pages in (["a b", "c d e"], ["f", None], []):
+        acme.enqueue({"task": "report", "args": pages})
+    if engine == "postgres":
+        target = request.getfixturevalue("roles").create("worker", "producer")
+    worker = start(target, "guide.mjs")
+    until(lambda: select("job_id", "jobs WHERE state <> 'dead'") == [(unknown,)])
+    assert shut_down(worker) == ""
+    done = [acme.get_status(id) for (id,) in select("job_id", "job_history WHERE outcome = 'done'")]
+    assert sorted(each.result for each in done if each.result is not None) == [0, 1, 2, 3, 5]
+    assert [each.progress for each in done if each.progress] == [{"step": "counting"}] * 3
+    assert ("some pages were not counted",) in select("last_error", "dead_jobs")
+    snoozed = acme.get_job(unknown)
+    assert snoozed.attempts == snoozed.released > 0
+    assert (snoozed.run_at - snoozed.created_at).total_seconds() >= 60
+    counts = "sum(done), sum(retried), sum(failed)"
+    assert select(counts, "activity WHERE queue = 'reports'") == [(8, 1, 1)]
+    assert select(f"task, {counts}", "task_activity GROUP BY task ORDER BY task") == [
+        ("count", 3, 1, 0),
+        ("report", 3, 0, 0),
+        ("total", 2, 0, 1),
+    ]
+
+
+def test_reports_fit_the_limits_of_a_check_in(folder):
+    script = """import { queueReport, taskReports } from "./statistics.mjs";
+        const attempt = (task, ms) => ({ task, outcome: "ack", tookMs: ms, waitedMs: 0 });
+        const few = [0, 1, 4, 7, 9].map((ms) => attempt("a", ms));
+        const many = Array.from({ length: 5000 }, (_, n) => attempt(String(n), n ** 3));
+        console.log(JSON.stringify([queueReport(few), taskReports(few), taskReports(many)]));"""
+    queue, [task], many = json.loads(output("node", "--input-type=module", "-e", script, cwd=folder))
+    assert (queue["took"], queue["waited"]) == ([1, 1, 0, 2, 1], [5])
+    assert (list(task["took"]), task["took_ms"]) == (["0", "1", "4", "7", "10"], 21)
+    assert (len(many), sum(each["done"] for each in many)) == (256, 5000)
+    assert len(many[-1]["took"]) <= 256
+
+
+def test_a_sweep_continues_until_all_history_is_pruned(clock, webhooks, start, select):
+    webhooks.set_history(keep_s=1)
+    acme = webhooks.tenant("acme")
+    acme.enqueue_batch(range(1001))
+    acme.ack_batch(acme.claim_batch("test", 1001))
+    expired = acme.enqueue(None, expires_s=1)
+    clock.advance(5)
+    worker = start(sweepMs=NEVER_MS)
+    until(lambda: select("count(*)", "job_history") == [(0,)])
+    assert acme.get_job(expired).last_error == "expired"
+    assert shut_down(worker) == ""
+
+
+def test_cancellation_and_the_end_of_the_grace_period_abort_a_handler(
+    store, clock, receiver, start
+):
+    webhooks = store.queue("webhooks", visibility_timeout_s=1, backoff_base_s=0)
+    cancelled, endless = webhooks.enqueue_batch([1, 2])
+    worker = start(graceMs=1)
+    assert receiver.next().body == "1"
+    webhooks.cancel(cancelled)
+    receiver.next().answer(500, "halfway")  # The only handler has become free.
+    assert receiver.next().headers["progress"] == "halfway"
+    assert shut_down(worker).startswith(f"job {cancelled}: heartbeat refused")
+    job = webhooks.get_job(endless)
+    assert (job.condition, job.released, job.retry_error) == ("ready", 1, "{ status: 500 }")
+
+
+@on_sqlite
+def test_a_handler_that_exceeds_its_time_limit_uses_an_attempt(webhooks, start):
+    job_id = webhooks.enqueue(None, max_attempts=1)
+    start(timeoutMs=1)
+    error = until(lambda: webhooks.get_job(job_id).last_error)
+    assert error == "TimeoutError: the handler ran for more than 1 ms"
+
+
+def test_a_possible_poison_job_runs_alone(store, clock, receiver, start, select):
+    webhooks = store.queue("webhooks", visibility_timeout_s=1, max_attempts=2)
+    poison = webhooks.enqueue(2)
+    webhooks.claim_one("crashed")
+    clock.advance(2)
+    first, last = webhooks.enqueue(1, priority=1), webhooks.enqueue(3)
+    start(concurrency=4)
+    for job_id in (first, poison, last):
+        request = receiver.next()
+        before = webhooks.get_job(job_id).claim_expires_at
+        clock.advance(1)  # Waiting for a heartbeat gives the worker time to claim another job.
+        until(lambda id=job_id, before=before: webhooks.get_job(id).claim_expires_at > before)
+        assert select("processing", "queue_stats") == [(1,)]
+        request.answer(200)
+
+
+def test_wake_ups_start_jobs_without_polling(webhooks, receiver, start, select):
+    worker = start(pollMs=NEVER_MS, concurrency=4)
+    until(lambda: select("1", "workers"))
+    held = []
+    for number in range(3):
+        webhooks.enqueue(number)
+        held.append(receiver.next())
+    for request in held:
+        request.answer(200)
+    assert shut_down(worker) == ""
+
+
+@on_postgres
+def test_the_worker_reconnects_and_listens_again(store, webhooks, receiver, start):
+    sessions = """FROM pg_stat_activity
+        WHERE datname = current_database() AND usename LIKE 'alkstore worker%'"""
+
+    def listeners():
+        return set(execute(store, f"SELECT pid {sessions} AND query ~ '^(LISTEN|SELECT 1$)'"))
+
+    first = webhooks.enqueue(1, max_attempts=1)
+    worker = start(pollMs=NEVER_MS)
+    request, before = receiver.next(), until(listeners)
+    execute(store, f"SELECT pg_terminate_backend(pid) {sessions}")
+    request.answer(200)
+    until(lambda: is_gone(webhooks, first) and listeners() - before)
+    webhooks.enqueue(2)
+    receiver.next().answer(200)
+    shut_down(worker)
+
+
+@on_postgres
+def test_lost_requests_and_replies_cost_no_attempt(webhooks, receiver, start, proxy, worker_target):
+    job_id = webhooks.enqueue("the payload", max_attempts=1)
+    cuts = [
+        proxy.cut_request(b"claim_with_capacity"),
+        proxy.cut_reply(b"the payload"),  # of the claim
+        proxy.cut_reply(b"the payload"),  # of find_claims
+        proxy.cut_reply(b"set_progress"),
+        proxy.cut_request(b'{"ack"}'),
+    ]
+    worker = start(proxy.url(worker_target))
+    request = receiver.next()
+    cuts.append(proxy.cut_reply(b"settle_batch"))
+    request.answer(200, "halfway")
+    for cut in cuts:
+        cut.wait()
+    shut_down(worker)
+    assert is_gone(webhooks, job_id)
+    assert receiver.requests.empty()
+
+
+@on_postgres
+def test_a_handler_is_aborted_if_heartbeats_fail_for_the_whole_lease(
+    store, clock, receiver, start, proxy, worker_target
+):
+    store.queue("webhooks", visibility_timeout_s=1).enqueue(1)
+    for _ in range(20):
+        proxy.cut_request(b"settle_batch")
+    store.queue("webhooks").enqueue(2)
+    worker = start(proxy.url(worker_target))
+    until(lambda: receiver.next().body == "2")
+    worker.kill()
+    assert "heartbeat failed, giving up the claim" in worker.communicate()[1]
+
+
+@on_postgres
+def test_the_ack_of_a_locked_job_is_repeated_and_delays_no_other(
+    target, webhooks, receiver, start, proxy, worker_target
+):
+    locked = webhooks.enqueue(1)
+    worker = start(proxy.url(worker_target), concurrency=2)
+    request = receiver.next()
+    with psycopg.connect(target) as connection:
+        connection.execute("SELECT alkstore.heartbeat('webhooks', %s, 1)", (locked,))
+        refusal = proxy.delay_reply(b"locked", 0)
+        request.answer(200)
+        refusal.wait()
+        other = webhooks.enqueue(2)
+        receiver.next().answer(200)
+        until(lambda: is_gone(webhooks, other))
+    assert shut_down(worker) == ""
+    assert is_gone(webhooks, locked)
+
+
+@on_postgres
+def test_the_worker_runs_behind_pgbouncer_in_statement_mode(target, webhooks, receiver, start):
+    acme, url = webhooks.tenant("acme"), urlsplit(target)
+    job_id = acme.enqueue(1)
+    with PgBouncer(url.port, "statement") as pooler:
+        worker = start(pooler.url(url.path[1:]), "worker.mjs", {"LISTEN": "off"})
+        receiver.next().answer(200)
+        assert shut_down(worker) == ""
+    assert is_gone(acme, job_id)
+
+
+@on_postgres
+def test_a_missing_grant_or_a_bad_option_ends_the_worker(roles, start):
+    for worker, message in [
+        (start(roles.create("producer")), "permission denied for function claim_with_capacity"),
+        (start(concurrency=0), "Invalid concurrency 0"),
+        (start(threads=2), "Unknown option threads"),
+    ]:
+        assert message in worker.communicate(timeout=60)[1]
+        assert worker.returncode == 1
