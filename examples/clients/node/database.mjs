@@ -36,6 +36,11 @@ export const connect = (target) => (/^postgres(ql)?:/.test(target) ? postgres(ta
 /** @type {(ms: number, signal: AbortSignal) => Promise<boolean>} Sleeps, and returns false if the signal ended the sleep. */
 export const pause = (ms, signal) => sleep(ms, true, { signal }).catch(() => false);
 
+/** @param {import("pg").Client} client A dead connection never confirms that it was closed, which would block a shutdown. */
+function closeWithoutReply({ connection: { stream } }) {
+  stream.once("finish", () => stream.destroy());
+}
+
 /** @type {(url: string) => Promise<Database>} */
 async function postgres(url) {
   const { default: pg } = await import("pg");
@@ -43,6 +48,7 @@ async function postgres(url) {
   const settings = { connectionString: url, connectionTimeoutMillis: TIMEOUT_MS, query_timeout: TIMEOUT_MS };
   const pool = new pg.Pool(settings);
   pool.on("error", () => {}); // An idle connection was lost; the pool opens another.
+  pool.on("connect", closeWithoutReply);
 
   /** @type {(columns: string | string[], name: string, args: object) => Promise<any[]>} */
   async function select(columns, name, args) {
@@ -85,14 +91,14 @@ async function postgres(url) {
       client.on("error", end).on("notification", wake);
       try {
         await client.connect();
+        closeWithoutReply(client);
         const { rows } = await client.query("SELECT alkstore.wake_channel($1) AS channel", [queue]);
         await client.query(`LISTEN ${client.escapeIdentifier(rows[0].channel)}`);
         wake(); // A job may have arrived while no connection was listening.
         while (await pause(30_000, ended.signal)) await client.query("SELECT 1"); // Detects a dead connection.
       } finally {
         stop.removeEventListener("abort", end);
-        client.end(); // A dead connection would never confirm this, so the socket is closed at once.
-        client.connection.stream.destroy();
+        await client.end();
       }
     },
     // Network errors and timeouts have no SQLSTATE. An invalid URL is a TypeError.

@@ -118,9 +118,9 @@ class Worker {
     if (!this.changed.signal.aborted) this.changed.abort();
   }
 
-  waitForChange(ms = 60_000) {
+  async waitForChange(ms = 60_000) {
+    await pause(ms, this.changed.signal);
     this.changed = new AbortController();
-    return pause(ms, this.changed.signal);
   }
 
   async poll() {

@@ -164,9 +164,9 @@ def test_the_guide_runs_batches_and_reports_its_tasks(
     assert snoozed.attempts == snoozed.released > 0
     assert (snoozed.run_at - snoozed.created_at).total_seconds() >= 60
     counts = "sum(done), sum(retried), sum(failed)"
-    assert select(counts, "activity WHERE queue = 'reports'") == [(8, 1, 1)]
+    assert select(counts, "activity WHERE queue = 'reports'") == [(8, 0, 2)]
     assert select(f"task, {counts}", "task_activity GROUP BY task ORDER BY task") == [
-        ("count", 3, 1, 0),
+        ("count", 3, 0, 1),
         ("report", 3, 0, 0),
         ("total", 2, 0, 1),
     ]
@@ -178,7 +178,9 @@ def test_reports_fit_the_limits_of_a_check_in(folder):
         const few = [0, 1, 4, 7, 9].map((ms) => attempt("a", ms));
         const many = Array.from({ length: 5000 }, (_, n) => attempt(String(n), n ** 3));
         console.log(JSON.stringify([queueReport(few), taskReports(few), taskReports(many)]));"""
-    queue, [task], many = json.loads(output("node", "--input-type=module", "-e", script, cwd=folder))
+    queue, [task], many = json.loads(
+        output("node", "--input-type=module", "-e", script, cwd=folder)
+    )
     assert (queue["took"], queue["waited"]) == ([1, 1, 0, 2, 1], [5])
     assert (list(task["took"]), task["took_ms"]) == (["0", "1", "4", "7", "10"], 21)
     assert (len(many), sum(each["done"] for each in many)) == (256, 5000)
@@ -199,7 +201,7 @@ def test_a_sweep_continues_until_all_history_is_pruned(clock, webhooks, start, s
 
 
 def test_cancellation_and_the_end_of_the_grace_period_abort_a_handler(
-    store, clock, receiver, start
+    store, clock, receiver, start, select
 ):
     webhooks = store.queue("webhooks", visibility_timeout_s=1, backoff_base_s=0)
     cancelled, endless = webhooks.enqueue_batch([1, 2])
@@ -211,6 +213,7 @@ def test_cancellation_and_the_end_of_the_grace_period_abort_a_handler(
     assert shut_down(worker).startswith(f"job {cancelled}: heartbeat refused")
     job = webhooks.get_job(endless)
     assert (job.condition, job.released, job.retry_error) == ("ready", 1, "{ status: 500 }")
+    assert select("task, runs, retried", "task_activity") == [("", 1, 1)]
 
 
 @on_sqlite
