@@ -19,6 +19,7 @@ from textwrap import dedent, fill, indent
 import psycopg
 
 from alkstore import installer
+from tests.harness.contract import clauses
 from tests.harness.server import server_url
 
 ROOT = Path(__file__).resolve().parents[2]
@@ -212,7 +213,7 @@ This page lists every public function, view and type in the `alkstore` schema. I
 
 Pass optional arguments by name, as in `delay_s => 60`. Arguments whose names end in `_s` are whole
 seconds. Every call is part of the caller's transaction. An invalid argument raises an error whose
-SQLSTATE is one of the [error codes](../contract.md#refusals) `AK001` to `AK004`.""",
+SQLSTATE is one of the [error codes](../contract/general.md#refusals) `AK001` to `AK004`.""",
     "sqlite": """# SQL reference for SQLite
 
 This page lists every public view and table. The [contract](../contract.md) defines the exact
@@ -224,8 +225,8 @@ does not show whether a call succeeded. Every call is part of the caller's trans
 
 Timestamps are Unix time in seconds, and columns whose names end in `_s` are whole seconds. An
 invalid argument undoes only its own statement, with a message that starts with one of the
-[error codes](../contract.md#refusals) `AK001` to `AK004`. For a transactional outbox, give `outbox`
-instead of `queue` when you enqueue, claim, cancel or sweep.""",
+[error codes](../contract/general.md#refusals) `AK001` to `AK004`. For a transactional outbox,
+give `outbox` instead of `queue` when you enqueue, claim, cancel or sweep.""",
 }
 
 _FUNCTIONS = """
@@ -313,6 +314,7 @@ def page(engine: str, entries: list[Entry]) -> str:
     if unlisted := overloads.keys() - {key for topic in TOPICS.values() for key in topic}:
         raise ValueError(f"add {', '.join(sorted(unlisted))} to TOPICS in {__file__}")
 
+    targets = {id: f"../contract/{clause.page.name}#{id}" for id, clause in clauses().items()}
     contents, sections = [], []
     for title, topic in TOPICS.items():
         present = [key for key in topic if key in overloads]
@@ -325,8 +327,8 @@ def page(engine: str, entries: list[Entry]) -> str:
             sections.append(f"### {overloads[key][0].name}")
             for entry in overloads[key]:
                 sections += _blocks(entry, _linker(entry, entries))
-            clauses = (f"[{clause}](../contract.md#{clause})" for clause in topic[key].split())
-            sections.append(_wrap(f"Contract: {', '.join(clauses)}."))
+            cited = (f"[{id}]({targets[id]})" for id in topic[key].split())
+            sections.append(_wrap(f"Contract: {', '.join(cited)}."))
     notice = f"<!-- Generated from sql/{engine} by `{COMMAND}`. Do not edit. -->"
     return "\n\n".join([INTRODUCTIONS[engine], notice, "\n".join(contents), *sections]) + "\n"
 

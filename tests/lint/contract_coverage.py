@@ -1,4 +1,4 @@
-"""Checks that every clause of docs/contract.md has the same SQL tests on both engines.
+"""Checks that every clause in docs/contract has the same SQL tests on both engines.
 
     python -m tests.lint.contract_coverage
 
@@ -12,6 +12,8 @@ import re
 import sys
 from collections.abc import Iterable, Iterator, Mapping
 from pathlib import Path
+
+from tests.harness.contract import clauses
 
 ROOT = Path(__file__).resolve().parents[2]
 
@@ -176,10 +178,6 @@ SQLITE_ONLY_TITLES = {
 }
 
 
-def clause_ids(contract: Path) -> list[str]:
-    return re.findall(r"^### \[([a-z-]+)\]", contract.read_text(encoding="utf-8"), re.MULTILINE)
-
-
 def titles(suite: Path, pattern: str) -> list[str]:
     """The titles in all files of a suite, in their order."""
     return [
@@ -242,12 +240,12 @@ def table(ids: list[str], postgres: list[str], sqlite: list[str]) -> Iterator[st
 
 def problems(root: Path = ROOT) -> list[str]:
     """Return the problems in the checkout at `root`."""
-    ids = clause_ids(root / "docs/contract.md")
+    ids = list(clauses(root))
     return list(check(ids, postgres_titles(root), sqlite_titles(root)))
 
 
 def main() -> int:
-    ids = clause_ids(ROOT / "docs/contract.md")
+    ids = list(clauses())
     postgres, sqlite = postgres_titles(ROOT), sqlite_titles(ROOT)
     counts = f"{len(ids)} clauses, {len(postgres)} tests on PostgreSQL, {len(sqlite)} on SQLite"
     found = problems()

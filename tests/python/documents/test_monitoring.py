@@ -15,6 +15,7 @@ from psycopg.rows import dict_row
 import alkstore
 from alkstore.ops.connections import connect_views
 from alkstore.ops.metrics import read_metrics
+from tests.harness.contract import clauses
 from tests.python.cli.test_metrics import Samples, samples
 from tests.python.documents.test_readme import BLOCK, ROOT, blocks, sessions
 from tests.python.helpers.check_ins import check_in, check_in_tasks
@@ -61,8 +62,7 @@ def test_the_tasks_command_prints_what_is_shown(command, store, clock):
 
 def test_every_finding_is_explained() -> None:
     """The page lists the findings of the contract and the two that the package adds."""
-    contract = (ROOT / "docs/contract.md").read_text()
-    doctor = contract.partition("### [doctor]")[2].partition("\n## ")[0]
+    doctor = clauses()["doctor"].text
     troubleshooting = (ROOT / "docs/operations/troubleshooting.md").read_text()
     defined = " ".join(re.findall(r"^\| (`.*?) \|", doctor, re.MULTILINE))
     explained = " ".join(re.findall(r"^- (`.*?`): ", troubleshooting, re.MULTILINE))

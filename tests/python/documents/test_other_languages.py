@@ -13,6 +13,7 @@ import psycopg
 import pytest
 
 from alkstore import Store
+from tests.harness.contract import clauses
 from tests.python.documents.guides import DOCS
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.languages import GUIDE
@@ -87,7 +88,6 @@ def test_a_request_that_arrives_after_the_recovery_gets_no_jobs(run: Run, engine
 
 
 def test_the_table_has_every_result_and_reason_of_the_contract() -> None:
-    contract = (DOCS / "contract.md").read_text()
-    clauses = contract[contract.index("### [settle-batch]") : contract.index("### [find-claims]")]
-    values = re.findall(r"^\| (?!`stopped_by`)(`\w+`|NULL) \|", clauses, re.MULTILINE)
+    tables = clauses()["settle-batch"].text + clauses()["claim-capacity"].text
+    values = re.findall(r"^\| (?!`stopped_by`)(`\w+`|NULL) \|", tables, re.MULTILINE)
     assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", GUIDE, re.MULTILINE) == values

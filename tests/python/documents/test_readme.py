@@ -212,7 +212,8 @@ def test_the_quickstart_runs_a_task_and_revives_a_failed_job() -> None:
 
 def test_the_readme_links_to_every_page() -> None:
     linked = {ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)", README)}
-    assert set(DOCUMENTS) - linked == {ROOT / "README.md"}
+    contract = set(ROOT.glob("docs/contract/*.md"))  # docs/contract.md links to these
+    assert set(DOCUMENTS) - linked - contract == {ROOT / "README.md"}
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

@@ -21,6 +21,11 @@ def site() -> Path:
     return ROOT / "build" / "site" / "site"
 
 
+def test_the_navigation_lists_every_page_of_the_manual() -> None:
+    listed = re.findall(r'"(docs/[^"]+\.md)"', (ROOT / "docs/site/zensical.toml").read_text())
+    assert sorted(ROOT / page for page in listed) == sorted(ROOT.glob("docs/**/*.md"))
+
+
 def test_no_link_is_broken(site: Path) -> None:
     anchors = {page: set(ANCHOR.findall(page.read_text())) for page in site.rglob("*.html")}
     for page in anchors.keys() - {site / "404.html"}:  # its links work only on a web server

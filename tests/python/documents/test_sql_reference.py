@@ -14,6 +14,7 @@ import pytest
 from alkstore import installer
 from docs.site import sql_reference
 from docs.site.sql_reference import COMMAND, PAGES, ROOT, TOPICS, Entry
+from tests.harness.contract import clauses
 
 Installation = tuple[Any, list[Entry]]
 
@@ -71,6 +72,5 @@ def test_an_object_without_a_topic_is_reported() -> None:
 
 
 def test_every_linked_clause_is_in_the_contract() -> None:
-    contract = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
     linked = {name for topic in TOPICS.values() for ids in topic.values() for name in ids.split()}
-    assert linked <= set(re.findall(r"^#+ \[([\w-]+)\]", contract, re.M))
+    assert linked <= clauses().keys()
