@@ -1,13 +1,16 @@
-"""Every page and clause of the contract can be found from its entry page."""
+"""The contract's entry page lists every page and clause, and its enqueue example works."""
 
 from __future__ import annotations
 
 import re
+from datetime import timedelta
 from pathlib import Path
 
 import pytest
 
+import alkstore
 from tests.harness.contract import ROOT, clauses
+from tests.python.helpers.workers import execute
 
 
 def test_the_entry_page_lists_every_page_with_its_clauses() -> None:
@@ -26,3 +29,11 @@ def test_a_clause_id_on_two_pages_is_reported(tmp_path: Path) -> None:
         (folder / name).write_text("# Title\n\n## [ack]\n\nA rule.\n")
     with pytest.raises(ValueError, match=r"\[ack\] is in both a\.md and b\.md"):
         clauses(tmp_path)
+
+
+def test_the_enqueue_example_adds_a_delayed_job(store: alkstore.Store, engine: str) -> None:
+    page = (ROOT / "docs/contract/enqueuing.md").read_text(encoding="utf-8")
+    [postgres, sqlite] = re.findall(r"^(.*);  -- ", page, re.MULTILINE)
+    [(job_id,)] = execute(store, postgres if engine == "postgres" else sqlite)
+    job = store.queue("emails").get_job(job_id)
+    assert (job.payload, job.run_at - job.created_at) == ({"user": 7}, timedelta(minutes=1))
