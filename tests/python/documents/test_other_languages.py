@@ -14,7 +14,6 @@ import pytest
 
 from alkstore import Store
 from tests.harness.contract import clauses
-from tests.python.documents.guides import DOCS
 from tests.python.documents.test_readme import blocks
 from tests.python.helpers.languages import GUIDE
 
@@ -90,4 +89,5 @@ def test_a_request_that_arrives_after_the_recovery_gets_no_jobs(run: Run, engine
 def test_the_table_has_every_result_and_reason_of_the_contract() -> None:
     tables = clauses()["settle-batch"].text + clauses()["claim-capacity"].text
     values = re.findall(r"^\| (?!`stopped_by`)(`\w+`|NULL) \|", tables, re.MULTILINE)
-    assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", GUIDE, re.MULTILINE) == values
+    [table] = [block for block in GUIDE.split("\n\n") if "| `accepted` |" in block]
+    assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", table, re.MULTILINE) == values

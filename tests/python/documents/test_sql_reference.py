@@ -13,7 +13,7 @@ import pytest
 
 from alkstore import installer
 from docs.site import sql_reference
-from docs.site.sql_reference import COMMAND, PAGES, ROOT, TOPICS, Entry
+from docs.site.sql_reference import COMMAND, PAGES, TOPICS, Entry
 from tests.harness.contract import clauses
 
 Installation = tuple[Any, list[Entry]]
