@@ -286,7 +286,8 @@ class Producer:
         for name in ("unique_key", *debounce.DEBOUNCE_OPTIONS):
             if any(name in each for each in (self._options, *changes)):
                 raise InvalidOption(
-                    f"invalid_option: a batch cannot have a {name}: enqueue each job separately"
+                    f"invalid_option: a bulk enqueue cannot have a {name}: "
+                    "enqueue each job separately"
                 )
         if not any(changes):
             return self, payloads, []

@@ -157,5 +157,5 @@ def test_invalid_options_enqueue_nothing(app, options, message):
 
 def test_a_batch_cannot_be_debounced(app):
     index = app.task(lambda text: None, name="index")
-    with pytest.raises(InvalidOption, match="a batch cannot have a debounce_s"):
+    with pytest.raises(InvalidOption, match="a bulk enqueue cannot have a debounce_s"):
         index.enqueue_batch([index.using(debounce_s=5).prepare("a")])

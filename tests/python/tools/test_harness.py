@@ -304,3 +304,16 @@ def test_a_signal_during_startup_terminates_the_command(
     finally:
         started[0].kill()
         started[0].wait()
+
+
+def test_an_upgrade_that_leaves_another_schema_is_reported(monkeypatch, capsys):
+    old_installers = {"clean": "", "untidy": "CREATE TABLE leftover (x);"}
+    monkeypatch.setattr(sqlite_tap, "releases", lambda: old_installers)
+    monkeypatch.setattr(sqlite_tap, "installer", lambda release, engine: old_installers[release])
+    assert sqlite_tap.main(["--compare-upgrades"]) == 1
+    assert capsys.readouterr().out.splitlines()[1:] == [
+        "ok 1 - upgraded from clean",
+        "not ok 2 - upgraded from untidy",
+        "#   leftover differs",
+        "1..2",
+    ]
