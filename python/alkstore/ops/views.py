@@ -39,7 +39,7 @@ EMPTY_STATS: Row = {
     "shared": None,
 }
 
-# The columns of the jobs view, in the order of docs/contract.md.
+# The columns of the jobs view, in the order of docs/contract/calls.md.
 JOB_COLUMNS = (
     *("job_id", "queue", "state", "payload", "priority", "attempts", "max_attempts"),
     *("visibility_timeout_s", "backoff_base_s", "dead_letter_retention_s", "worker_id"),
