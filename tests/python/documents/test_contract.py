@@ -1,0 +1,39 @@
+"""The contract's entry page lists every page and clause, and its enqueue example works."""
+
+from __future__ import annotations
+
+import re
+from datetime import timedelta
+from pathlib import Path
+
+import pytest
+
+import alkstore
+from tests.harness.contract import ROOT, clauses
+from tests.python.helpers.workers import execute
+
+
+def test_the_entry_page_lists_every_page_with_its_clauses() -> None:
+    entry = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
+    rows = re.findall(r"^\| \[.*?\]\(contract/([\w-]+\.md)\) \|(.*)", entry, re.MULTILINE)
+    expected: dict[str, list[str]] = {page.name: [] for page in ROOT.glob("docs/contract/*.md")}
+    for id, clause in clauses().items():
+        expected[clause.page.name].append(f"[{id}](contract/{clause.page.name}#{id})")
+    assert {page: re.findall(r"\[.*?\)", links) for page, links in rows} == expected
+
+
+def test_a_clause_id_on_two_pages_is_reported(tmp_path: Path) -> None:
+    folder = tmp_path / "docs/contract"
+    folder.mkdir(parents=True)
+    for name in ("a.md", "b.md"):
+        (folder / name).write_text("# Title\n\n## [ack]\n\nA rule.\n")
+    with pytest.raises(ValueError, match=r"\[ack\] is in both a\.md and b\.md"):
+        clauses(tmp_path)
+
+
+def test_the_enqueue_example_adds_a_delayed_job(store: alkstore.Store, engine: str) -> None:
+    page = (ROOT / "docs/contract/enqueuing.md").read_text(encoding="utf-8")
+    [postgres, sqlite] = re.findall(r"^(.*);  -- ", page, re.MULTILINE)
+    [(job_id,)] = execute(store, postgres if engine == "postgres" else sqlite)
+    job = store.queue("emails").get_job(job_id)
+    assert (job.payload, job.run_at - job.created_at) == ({"user": 7}, timedelta(minutes=1))
