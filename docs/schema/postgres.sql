@@ -6358,7 +6358,7 @@ BEGIN
   FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
 END $$;
 
-COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `outbox` in batches of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
+COMMENT ON FUNCTION alkstore.outbox_sweep_expired(outbox text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `outbox` in chunks of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
 repeat the call until both are below `n`.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
@@ -7647,7 +7647,7 @@ BEGIN
   SELECT s.expired, s.pruned INTO expired, pruned FROM alkstore._sweep_expired(sweep_expired.queue, sweep_expired.n) s;
 END $$;
 
-COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `queue` in batches, to keep each transaction short.
+COMMENT ON FUNCTION alkstore.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint) IS 'Sweeps `queue` in chunks, to keep each transaction short.
 
 - `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs and history records, so
   repeat it until both counts are below `n`. NULL means no limit.

@@ -373,7 +373,7 @@ class QueueBase(Generic[Tx]):
     def sweep_expired(self, *, n: int | None = None, tx: Tx | None = None) -> Operation[Swept]:
         """Move expired jobs to the dead-letter queue, and delete old dead jobs and history.
 
-        A large sweep commits in batches, unless you pass `tx`.
+        A large sweep commits in chunks, unless you pass `tx`.
 
         Args:
             n: Run a single batch that moves at most `n` jobs and deletes at most `n` rows. None

@@ -156,7 +156,7 @@ class Stream(Generic[Tx]):
     ) -> Operation[int]:
         """Delete old events. Events that a consumer has not read yet are never deleted.
 
-        A large trim commits in batches, unless you pass `tx`.
+        A large trim commits in chunks, unless you pass `tx`.
 
         Args:
             offset: Delete events up to and including this offset. None deletes the events that

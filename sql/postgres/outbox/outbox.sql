@@ -161,7 +161,7 @@ BEGIN
   FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text, bigint) IS
-'Sweeps `outbox` in batches of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
+'Sweeps `outbox` in chunks of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
 repeat the call until both are below `n`.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
