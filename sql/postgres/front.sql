@@ -346,7 +346,7 @@ COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
     :'outer', 'alkstore_front.view_' || v.relname, '', 'SETOF alkstore_front.' || v.relname, '',
     format(
       CASE WHEN m.always THEN 'RETURN QUERY ' || m.query ELSE concat(
-        E'IF EXISTS (TABLE alkstore_front.spread_queues) THEN\n    RETURN QUERY ' || m.query || E';\n    RETURN;\n  END IF;\n  ',
+        E'IF alkstore_front.spreads_any() THEN\n    RETURN QUERY ' || m.query || E';\n    RETURN;\n  END IF;\n  ',
         'RETURN QUERY SELECT * FROM %1$s') END,
       format('alkstore_front.%I() f', v.relname), format('alkstore_front.shards_to_read() shard, alkstore_front.on_shard_%s(shard) f', v.relname))),
   obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
@@ -425,7 +425,7 @@ SELECT
   END IF$$, CASE c.name WHEN 'set_limit' THEN 'is_everywhere' ELSE 'is_spread' END)
       END,
       CASE WHEN c.spread_test IS NULL THEN '' ELSE format(
-        E'IF alkstore_front.%s(queue) THEN\n    %s;\n  ELSE\n    ', c.spread_test,
+        E'IF alkstore_front.%s THEN\n    %s;\n  ELSE\n    ', c.spread_test,
         format(
           c.spread_statements, replace(c.inner_call, '.' || c.name || '(', '.on_shard_' || c.name || '(shard, '),
           CASE c.pronargs WHEN 1 THEN 'NULL' ELSE '$2' END)) END
@@ -460,10 +460,6 @@ SELECT
   ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary$$
           WHEN c.name = 'add_children' THEN $$RAISE EXCEPTION 'invalid_option: a router does not support batches, because its calls share no transaction'
     USING ERRCODE = 'AK003', HINT = 'Connect to the shard that has the queues of the parent and its children.'$$
-          WHEN c.name = 'get_status' THEN $$IF queue IS NULL THEN
-    RAISE EXCEPTION 'invalid_name: a router needs the queue to find a job' USING ERRCODE = 'AK001', HINT = 'Pass the name of the job''s queue.';
-  END IF;
-  RETURN QUERY SELECT * FROM %s$$
           WHEN c.name = 'erase_tenant' THEN 'SELECT * FROM alkstore_front.erase_in_order($1, $2) INTO deleted, done'
           WHEN c.name = 'payload_limit' THEN 'answer := (SELECT min(a) FROM %s a)'
           WHEN c.route IS NULL AND c.shape = 'value' THEN 'answer := (SELECT bool_or(a) FROM %s a)'

@@ -13,6 +13,7 @@ from typing import Any, Self, TypeVar
 from django.db import transaction
 from django.utils import timezone
 
+from ..calls import Call
 from ..calls.arguments import seconds, split_tenant
 from ..runner.batches import Tree
 from ..runner.continuation import Continuation
@@ -35,6 +36,7 @@ T = TypeVar("T")
 
 JOB_OPTIONS = ("unique_key", "serial_key", "delay_s", "expires_s", *DEBOUNCE_OPTIONS)
 
+_FIND_ROUTER = Call("SELECT 1 WHERE to_regnamespace('alkstore_front') IS NOT NULL", (), len)
 _PER_TENANT_LIMIT = "{{'per_tenant': True}} to a list in ALKSTORE_LIMITS[{queue!r}]"
 
 
@@ -166,7 +168,10 @@ class DjangoTree(Tree):
         return super()._admit(task)
 
     def _is_router(self, store: StoreCalls[Any]) -> bool:
-        return False  # Django's migrations install the schema in the database itself
+        # The store's engine knows this, but would open a connection of its own.
+        return not store._calls.SINGLE_WRITER and bool(
+            store._execute(partial(_FIND_ROUTER.within, self._tx))
+        )
 
     def _is_in_transaction(self) -> bool:
         return not transaction.get_autocommit(using=alias())

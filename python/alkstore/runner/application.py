@@ -90,9 +90,10 @@ class AppWorker(Worker[Any]):
         if not self.burst and may_start_early(self._application.store, startup.settings):
             log.warning(
                 "a shard is unreachable, so the worker starts with the stored settings; "
-                "periodic tasks wait until the shard is back"
+                "changes to periodic tasks wait until the shard is back"
             )
-            started = in_background(started, stop, self._scheduler_errors.append)
+            fire_in = self._application.store if self._scheduler else None
+            started = in_background(started, stop, self._scheduler_errors.append, fire_in)
         with started:
             self.has_drained = False
             yield

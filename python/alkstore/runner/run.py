@@ -23,6 +23,7 @@ from . import reload
 from .application import Application, AppWorker, FindRoute
 from .logs import configure_logging
 from .options import Options, flush_each_line
+from .shard_outage import is_partial_outage
 from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals
 
 log = logging.getLogger("alkstore")
@@ -199,14 +200,21 @@ class _HealthChecks:
         self._health = worker._health
         self._answered_at = -inf  # the latest probe, unless it failed
         self._back_at = -inf  # when the latest outage ended
+        self._is_partial_outage = False
 
     def probe(self, done: StopToken) -> None:
         store, queue = self._worker.store, next(iter(self._worker.handlers))
         with suppress(StoreClosed), store._engine.session() as session:
             while not done.is_set():
-                try:
+                has_answered = False
+                with suppress(Exception):  # the dispatcher logs the outage
                     session.execute(session.calls.next_due(queue))
-                except Exception:  # the dispatcher logs the outage
+                    has_answered = True
+                is_failing = not (has_answered and self._health.claims_succeed)
+                self._is_partial_outage = is_failing and is_partial_outage(
+                    store, session.execute, self._worker.handlers
+                )
+                if not (has_answered or self._is_partial_outage):
                     self._answered_at = -inf
                 else:
                     if not self._is_database_up():
@@ -227,7 +235,7 @@ class _HealthChecks:
             return "the database is not answering"
         if not self._health.is_claiming():
             return "the worker is not claiming jobs"
-        if not self._health.claims_succeed:
+        if not (self._health.claims_succeed or self._is_partial_outage):
             return "claims are not succeeding"
         return self._why_not_live()
 

@@ -1,19 +1,22 @@
-"""Lets an application's worker start while a shard of a router with spread queues is down."""
+"""Keeps an application's worker going while a shard of a router with spread queues is down."""
 
 from __future__ import annotations
 
 import threading
-from collections.abc import Callable, Iterator
+from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 
-from ..calls import Call
-from ..errors import Unavailable
+from ..calls import Call, Calls, Execute
+from ..calls.batches import BATCH_SIZE
+from ..errors import Busy, Unavailable
 from ..job import Limit
 from ..stop import StopToken
 from ..store import Store
+from .dead_jobs import default_notice_queue
 from .declarations import NO_LIMIT
 from .settings import LIMIT_VIEWS, Declared
 
+_FIRE_S = 1.0
 _JOIN_TIMEOUT_S = 8.0  # enough to resign as the scheduler and to give up the lease
 # The condition refers to no column, so it is evaluated before the view is read.
 _READ = """
@@ -46,16 +49,57 @@ def _reachable_shards_have(store: Store, declared: Declared) -> bool:
     return needed <= dict(stored).keys() and all(declared.get(i, it) == it for i, it in stored)
 
 
+def is_partial_outage(store: Store, execute: Execute, queues: Iterable[str]) -> bool:
+    """True if a shard is down, but another one has a part of these queues."""
+    if not store._engine.is_router:
+        return False
+    with suppress(Exception):
+        try:
+            execute(store._calls.queue_settings())
+        except Unavailable:
+            execute(Call(_READ.format("1", "queue_settings"), (), list))  # needs a spread queue
+            for queue in queues:
+                with suppress(Unavailable):  # for a spread queue, any shard can answer
+                    execute(store._calls.next_due(default_notice_queue(queue)))
+                    return True
+    return False
+
+
+def fire_reachable(calls: Calls, execute: Execute) -> float:
+    """Fire the schedules of the shards that are up, and return the seconds until the next call.
+
+    This needs no leader, whose lock may be unreachable. Raises Unavailable if no queue is spread.
+    """
+    fired = calls.fire_schedules(execute, None, BATCH_SIZE)
+    return _FIRE_S if len(fired) < BATCH_SIZE else 0.0
+
+
 @contextmanager
 def in_background(
-    startup: AbstractContextManager[None], stop: StopToken, on_error: Callable[[Exception], None]
+    startup: AbstractContextManager[None],
+    stop: StopToken,
+    on_error: Callable[[Exception], None],
+    fire_in: Store | None,
 ) -> Iterator[None]:
-    """Enter `startup` in a thread, and leave it after the block. An error sets `stop`."""
-    done = threading.Event()
+    """Enter `startup` in a thread, and leave it after the block. An error sets `stop`.
+
+    Until `startup` has started the scheduler, another thread fires the schedules of `fire_in`.
+    """
+    started, done = threading.Event(), threading.Event()
+
+    def fire(store: Store) -> None:
+        # The startup reports other errors, such as a missing privilege.
+        with suppress(Exception), store._engine.session() as session:
+            while not (started.is_set() or stop.is_set()):
+                try:
+                    stop.wait(fire_reachable(session.calls, session.execute))
+                except (Busy, Unavailable):
+                    stop.wait(_FIRE_S)
 
     def run() -> None:
         try:
             with startup:
+                started.set()
                 done.wait()
         except Exception as error:
             on_error(error)
@@ -63,6 +107,8 @@ def in_background(
 
     thread = threading.Thread(target=run, name="startup", daemon=True)
     thread.start()
+    if fire_in is not None:
+        threading.Thread(target=fire, args=[fire_in], name="scheduler", daemon=True).start()
     try:
         yield
     finally:

@@ -17,7 +17,7 @@ from ..calls import Call, Execute
 from ..calls.batches import pause_after
 from ..calls.transaction import Transaction
 from ..consume.scheduler import Scheduler
-from ..errors import InvalidName, InvalidOption, InvalidPayload, is_missing_privilege
+from ..errors import InvalidName, InvalidOption, InvalidPayload, Unavailable, is_missing_privilege
 from ..locks import unique_owner
 from ..stop import StopToken
 from ..store import Store
@@ -32,6 +32,7 @@ from .planning import (
 )
 from .schedule_query import next_run_query
 from .schedule_rows import StoredSchedule, in_pages, reading, stored_schedules
+from .shard_outage import fire_reachable
 
 log = logging.getLogger("alkstore")
 
@@ -57,6 +58,14 @@ class PlanningScheduler(Scheduler):
         self._checked_at: datetime | None = None  # by the database's clock
 
     def _tick(self, execute: Execute, may_be_due: bool = True) -> float:
+        try:
+            return self._plan_and_fire(execute, may_be_due)
+        except Unavailable:
+            if not self._store._engine.is_router:
+                raise
+            return fire_reachable(self._calls, execute)
+
+    def _plan_and_fire(self, execute: Execute, may_be_due: bool) -> float:
         # Roles that were granted access before calendars existed can fire, but not plan.
         with unless_forbidden():
             [(now_s, next_s)] = execute(next_run_query(self._calls))

@@ -4,21 +4,31 @@
 -- - Each tenant's queue is routed by its full name. The base queue's own jobs stay on the home shard.
 -- - Every shard has a copy of what tenants inherit: the base queue's pause and settings, and the limits of its prefix.
 -- - The tenant for notices is on every shard, because a notice is enqueued in the transaction in which its job dies.
+--   After spread_notices, so is the base queue itself. Its other jobs are still enqueued on the home shard.
 SELECT $script$
 -- The list is a view's definition instead of a table's rows, so that a transaction with an old snapshot also sees the current
 -- one. Replacing the view waits for the transactions that have routed a call by it.
 DO $$
 BEGIN
-  CREATE VIEW alkstore_front.spread_queues AS SELECT unnest('{}'::text[]) AS queue;
+  CREATE VIEW alkstore_front.spread_queues AS SELECT unnest('{}'::text[]) AS queue, false AS receives_notices;
 EXCEPTION WHEN duplicate_table THEN
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.is_spread(base text) RETURNS boolean LANGUAGE plpgsql
 AS $$ BEGIN RETURN EXISTS (SELECT FROM alkstore_front.spread_queues s WHERE s.queue = base); END $$;
 
--- True for the tenant for notices of a spread queue.
+CREATE OR REPLACE FUNCTION alkstore_front.receives_notices(base text) RETURNS boolean LANGUAGE plpgsql
+AS $$ BEGIN RETURN EXISTS (SELECT FROM alkstore_front.spread_queues s WHERE s.queue = base AND s.receives_notices); END $$;
+
+-- True for a queue that can have notices on every shard.
 CREATE OR REPLACE FUNCTION alkstore_front.is_everywhere(queue text) RETURNS boolean LANGUAGE sql
-AS $$ SELECT CASE WHEN right(queue, 26) = '/tenant=__alkstore_notices' THEN alkstore_front.is_spread(left(queue, -26)) ELSE false END $$;
+AS $$
+  SELECT CASE
+    WHEN strpos(queue, '/tenant=') = 0 THEN alkstore_front.receives_notices(queue)
+    WHEN right(queue, 26) = '/tenant=__alkstore_notices' THEN alkstore_front.is_spread(left(queue, -26))
+    ELSE false
+  END
+$$;
 
 -- True if every shard has a copy of the queue's pause and settings.
 CREATE OR REPLACE FUNCTION alkstore_front.has_copied_settings(queue text) RETURNS boolean LANGUAGE sql
@@ -48,10 +58,11 @@ $$;
 CREATE OR REPLACE FUNCTION alkstore_front.queue_shard(queue text) RETURNS integer LANGUAGE plpgsql
 AS $$ BEGIN RETURN alkstore_front.checked_shard(alkstore_front.route(queue)); END $$;
 
+-- get_status accepts a NULL queue.
 CREATE OR REPLACE FUNCTION alkstore_front.job_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql
 AS $$
 BEGIN
-  IF alkstore_front.is_everywhere(queue) AND job_id / alkstore_front.id_range() = ANY (alkstore_front.shards()) THEN
+  IF (queue IS NULL OR alkstore_front.is_everywhere(queue)) AND job_id / alkstore_front.id_range() = ANY (alkstore_front.shards()) THEN
     RETURN job_id / alkstore_front.id_range();
   END IF;
   RETURN alkstore_front.checked_shard(alkstore_front.route(queue));
@@ -83,7 +94,9 @@ BEGIN
     RETURN;
   ELSIF alkstore_front.has_copied_settings(queue) THEN
     RAISE EXCEPTION 'invalid_option: % is spread over several shards, so it cannot send notices to %', quote_literal(queue), quote_literal(notice_queue)
-      USING ERRCODE = 'AK003', HINT = format('Use %L, which is on every shard.', split_part(queue, '/tenant=', 1) || '/tenant=__alkstore_notices');
+      USING ERRCODE = 'AK003', HINT = CASE WHEN strpos(notice_queue, '/tenant=') = 0
+        THEN format('First run SELECT alkstore_front.spread_notices(%L) on every router.', notice_queue)
+        ELSE format('Use %L, which is on every shard.', split_part(queue, '/tenant=', 1) || '/tenant=__alkstore_notices') END;
   END IF;
   RAISE EXCEPTION 'invalid_option: notice_queue must be on the same shard as queue'
     USING ERRCODE = 'AK003', HINT = 'Use the queue itself, or route both names to one shard in alkstore_front.shard.';

@@ -2,6 +2,9 @@
 SELECT $script$
 CREATE OR REPLACE FUNCTION alkstore_front.ping() RETURNS SETOF boolean LANGUAGE plproxy AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT true; $$;
 
+CREATE OR REPLACE FUNCTION alkstore_front.spreads_any() RETURNS boolean LANGUAGE plpgsql
+AS $$ BEGIN RETURN EXISTS (TABLE alkstore_front.spread_queues); END $$;
+
 -- Returns the order in which to change a copied setting. It fails before anything is changed if a shard is down. The views show
 -- the home shard's settings, so that shard is last: a worker then repeats a change that was interrupted.
 CREATE OR REPLACE FUNCTION alkstore_front.begin_change(queue text) RETURNS integer[] LANGUAGE plpgsql
@@ -24,14 +27,13 @@ BEGIN
   END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore_front.skip_shard(shard integer, queue text, took interval, error text) RETURNS void LANGUAGE plpgsql
+CREATE OR REPLACE FUNCTION alkstore_front.skip_shard(shard integer, took interval, error text) RETURNS void LANGUAGE plpgsql
 AS $$
 BEGIN
   IF took > interval '1 second' THEN
     PERFORM set_config('alkstore._skip_shard_' || shard, (clock_timestamp() + least(10 * took, interval '1 minute'))::text, false);
   END IF;
-  RAISE WARNING 'shard % is unreachable, so queue % is served only from the other shards', shard, quote_literal(split_part(queue, '/tenant=', 1))
-    USING ERRCODE = '01AK1', DETAIL = error;
+  RAISE WARNING 'shard % is unreachable, so its jobs and schedules have to wait', shard USING ERRCODE = '01AK1', DETAIL = error;
 END $$;
 
 -- purge_history takes one shard after another, for the same reason as erase_tenant.
@@ -81,25 +83,33 @@ SELECT $visit$<<visit>> DECLARE
           IF failures = cardinality(alkstore_front.shards()) THEN
             RAISE connection_failure USING MESSAGE = SQLERRM;
           END IF;
-          PERFORM alkstore_front.skip_shard(shard, queue, clock_timestamp() - started_at, SQLERRM);
+          PERFORM alkstore_front.skip_shard(shard, clock_timestamp() - started_at, SQLERRM);
         END;
       END LOOP;
     END$visit$ AS visit,
   'answer := (SELECT bool_or(%s) FROM unnest(alkstore_front.begin_change(queue)) shard)' AS change \gset
 
--- If the function `test` is true for a call's queue, its wrapper runs these statements instead of calling one shard. In them, %s
+-- If `test`, which starts with a function's name, is true, the wrapper runs these statements instead of calling one shard. In them, %s
 -- stands for the same call on the shard `shard`, and %2$s for its second argument, or NULL if it has none.
 SELECT jsonb_object_agg(name, jsonb_build_object('test', c.test, 'statements', c.statements)) AS spread_calls
 FROM (VALUES
-  ('{pause,resume,set_history,set_dead_notice}'::text[], 'has_copied_settings', :'change'),
-  ('{set_limit}', 'has_copied_limits', :'change'),
-  ('{purge_history}', 'has_copied_settings', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
-  ('{active_tenants}', 'is_spread', $$DECLARE names text[]; BEGIN
-    $$ || format(:'visit', 's', 'names := names || ARRAY(SELECT * FROM %s)') || $$;
+  ('{pause,resume,set_history,set_dead_notice}'::text[], 'has_copied_settings(queue)', :'change'),
+  ('{set_limit}', 'has_copied_limits(queue)', :'change'),
+  ('{purge_history}', 'has_copied_settings(queue)', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
+  -- A worker lists the tenants of all its queues in one statement, so a queue that is not spread must not fail it either.
+  ('{active_tenants}', 'spreads_any()', $$DECLARE names text[]; BEGIN
+    $$ || format(:'visit', 's', $$CONTINUE WHEN NOT alkstore_front.is_spread(queue) AND shard <> alkstore_front.queue_shard(queue);
+          names := names || ARRAY(SELECT * FROM %s)$$) || $$;
     RETURN QUERY SELECT DISTINCT t COLLATE "C" FROM unnest(names) t ORDER BY 1 LIMIT n;
     END$$),
+  -- A call for one schedule still needs every shard, because its caller may be about to remove that schedule.
+  ('{fire_schedules}', 'spreads_any() AND $1 IS NULL', $$DECLARE reachable integer[]; BEGIN
+    $$ || format(:'visit', 's', 'PERFORM alkstore_front.ping_shard(shard); reachable := reachable || shard') || $$;
+    RETURN QUERY SELECT f.* FROM unnest(reachable) shard, %s f WHERE alkstore._wake(f.queue) IS NOT NULL
+    ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary;
+    END$$),
   -- The shards share the batch size. A shard is finished once both of its counts stay below the size that it was given.
-  ('{sweep_expired}', 'has_copied_settings', $$DECLARE size bigint := %2$s; room bigint; step record; BEGIN
+  ('{sweep_expired}', 'has_copied_settings(queue)', $$DECLARE size bigint := %2$s; room bigint; step record; BEGIN
     expired := 0;
     pruned := 0;
     $$ || format(:'visit', 'random()', $$LOOP
@@ -111,16 +121,16 @@ FROM (VALUES
             EXIT WHEN room IS NULL OR room > greatest(step.expired, step.pruned);
           END LOOP$$) || '; END'),
   -- Every shard must know the worker, for doctor, and sample its backlog. Only the first one counts the outcomes.
-  ('{check_in}', 'is_spread', format(:'visit', 's <> alkstore_front.queue_shard(queue), s', $$PERFORM FROM %s;
+  ('{check_in}', 'is_spread(queue)', format(:'visit', 's <> alkstore_front.queue_shard(queue), s', $$PERFORM FROM %s;
           SELECT NULL, NULL, NULL, NULL, NULL INTO done, retried, failed, waited, took$$)),
   -- A claim of notices takes them from one shard, so that a job that must run alone is not combined with another shard's jobs.
-  ('{claim,claim_with_capacity,claim_with_key_prefetch}', 'is_everywhere',
+  ('{claim,claim_with_capacity,claim_with_key_prefetch}', 'is_everywhere(queue)',
     format(:'visit', 'random()', 'RETURN QUERY SELECT * FROM %s; EXIT WHEN FOUND')),
-  ('{find_claims}', 'is_everywhere', format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
-  ('{next_due}', 'is_everywhere', format(:'visit', 's', 'answer := least(answer, %s)')),
+  ('{find_claims}', 'is_everywhere(queue)', format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
+  ('{next_due}', 'is_everywhere(queue)', format(:'visit', 's', 'answer := least(answer, %s)')),
   -- Each shard gets the whole batch, and rejects the jobs of the others.
-  ('{ack_batch}', 'is_everywhere', 'answer := (SELECT sum(%s) FROM alkstore_front.job_shards(queue, job_ids) shard)'),
-  ('{settle_batch}', 'is_everywhere', $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
+  ('{ack_batch}', 'is_everywhere(queue)', 'answer := (SELECT sum(%s) FROM alkstore_front.job_shards(queue, job_ids) shard)'),
+  ('{settle_batch}', 'is_everywhere(queue)', $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
     FROM alkstore_front.job_shards(queue, job_ids) shard, %s WITH ORDINALITY r
     WHERE alkstore_front.job_shard(queue, r.job_id) = shard ORDER BY r.ordinality$$)
 ) c (names, test, statements), unnest(c.names) name \gset

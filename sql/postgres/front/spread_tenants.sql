@@ -1,7 +1,7 @@
--- Part of front.sql. Prints spread_tenants, which spreads a queue's tenants over the shards (placement.sql), and gather_tenants,
--- which undoes that. Neither moves data, so both refuse if a tenant would be separated from its data.
+-- Part of front.sql. Prints spread_tenants, which spreads a queue's tenants over the shards (placement.sql), spread_notices, and
+-- gather_tenants, which undoes both. They move no data, so they refuse if a tenant would be separated from its data.
 SELECT $script$
--- The tenants' queues for which a shard stores anything, apart from the copies that copy_settings makes.
+-- What a shard stores for the tenants' queues, and the base queue's jobs, apart from the copies that copy_settings makes.
 CREATE OR REPLACE FUNCTION alkstore_front.stored_tenants(shard integer, base text, OUT queue text, OUT holds text)
 RETURNS SETOF record LANGUAGE plproxy
 AS $$
@@ -16,7 +16,7 @@ AS $$
     UNION ALL SELECT queue, 'a limit' FROM alkstore.limits WHERE queue <> $2 || '/tenant='
     UNION ALL SELECT queue, 'a pause' FROM alkstore._paused_queue WHERE queue <> $2 || '/tenant=__alkstore_notices'
     UNION ALL SELECT queue, 'settings' FROM alkstore._queue_setting WHERE queue <> $2 || '/tenant=__alkstore_notices') t
-  WHERE t.queue >= $2 || '/tenant=' AND t.queue < $2 || '/tenant>';
+  WHERE t.queue >= $2 || '/tenant=' AND t.queue < $2 || '/tenant>' OR t.queue = $2 AND t.holds IN ('jobs', 'dead jobs', 'history');
 $$;
 
 -- What every shard must agree on, for the base queue and its tenant for notices.
@@ -62,7 +62,7 @@ BEGIN
   SELECT s AS shard, t.queue, t.holds, target INTO stray
   FROM unnest(alkstore_front.shards()) s, alkstore_front.stored_tenants(s, base) t,
     alkstore_front.checked_shard(CASE WHEN spread THEN alkstore_front.spread_route(t.queue) ELSE base END) target
-  WHERE target <> s AND NOT (spread AND t.queue = base || '/tenant=__alkstore_notices')
+  WHERE target <> s AND NOT (spread AND t.queue IN (base, base || '/tenant=__alkstore_notices'))
   ORDER BY t.queue, t.holds LIMIT 1;
   IF FOUND THEN
     RAISE EXCEPTION 'shard % holds % of %, which would be routed to shard %', stray.shard, stray.holds, quote_literal(stray.queue), stray.target
@@ -79,25 +79,26 @@ DECLARE
   fault record;
 BEGIN
   FOR fault IN
-    SELECT format('%L has a shared limit, which cannot hold across shards', base) AS message, format('set_shared_limit(%L)', base) AS remedy
+    SELECT format('%L has a shared limit, which cannot hold across shards', base) AS message, format('alkstore.set_shared_limit(%L)', base) AS remedy
     FROM alkstore.shared_limits l WHERE spread AND l.queue = base
     UNION ALL
-    SELECT format('%L has a limit, which cannot hold across shards', notices), format('set_limit(%L)', notices)
-    FROM alkstore.limits l WHERE spread AND l.queue = notices
+    SELECT format('%L has a limit, which cannot hold across shards', l.queue), format('alkstore.set_limit(%L)', l.queue)
+    FROM alkstore.limits l WHERE l.queue IN (base, notices) AND alkstore_front.is_everywhere(l.queue)
     UNION ALL
     SELECT format('%L sends its notices to %L, which would be on a different shard', s.queue, s.notice_queue),
-      format('set_dead_notice(%L, %L)', s.queue, split_part(s.queue, '/tenant=', 1) || '/tenant=__alkstore_notices')
+      CASE WHEN spread AND strpos(s.notice_queue, '/tenant=') = 0 THEN format('alkstore_front.spread_notices(%L)', s.notice_queue)
+        ELSE format('alkstore.set_dead_notice(%L, %L)', s.queue, split_part(s.queue, '/tenant=', 1) || '/tenant=__alkstore_notices') END
     FROM alkstore.queue_settings s
     WHERE base IN (split_part(s.queue, '/tenant=', 1), split_part(s.notice_queue, '/tenant=', 1))
       AND NOT alkstore_front.notices_arrive(s.queue, s.notice_queue)
   LOOP
     RAISE object_not_in_prerequisite_state
-      USING MESSAGE = fault.message, HINT = format('Nothing was changed. First run SELECT alkstore.%s.', fault.remedy);
+      USING MESSAGE = fault.message, HINT = format('Nothing was changed. First run SELECT %s.', fault.remedy);
   END LOOP;
 END $$;
 
--- Calls on all tenants' queues wait behind the view's lock, hence the timeout, and the first check before the lock is taken.
-CREATE OR REPLACE FUNCTION alkstore_front.place_tenants(base text, spread boolean) RETURNS boolean LANGUAGE plpgsql
+-- Calls on all queues wait behind the view's lock, hence the timeout, and the first check before the lock is taken.
+CREATE OR REPLACE FUNCTION alkstore_front.place_tenants(base text, spread boolean, notices boolean) RETURNS boolean LANGUAGE plpgsql
 SET search_path = pg_catalog, pg_temp SET lock_timeout = '2s'
 AS $$
 DECLARE
@@ -110,11 +111,14 @@ BEGIN
       USING ERRCODE = 'AK001', HINT = format('The value is %L.', base);
   END IF;
   PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.spread_queues', 0));
-  changes := alkstore_front.is_spread(base) <> spread;
+  changes := alkstore_front.is_spread(base) <> spread OR notices AND NOT alkstore_front.receives_notices(base);
   IF changes THEN
     PERFORM alkstore_front.refuse_stranded(base, spread);
-    EXECUTE format('CREATE OR REPLACE VIEW alkstore_front.spread_queues AS SELECT unnest(%L::text[]) AS queue', ARRAY(
-      SELECT s.queue FROM alkstore_front.spread_queues s WHERE s.queue <> base UNION SELECT base WHERE spread ORDER BY 1));
+    EXECUTE (
+      SELECT format(
+        'CREATE OR REPLACE VIEW alkstore_front.spread_queues AS SELECT unnest(%L::text[]) AS queue, unnest(%L::boolean[]) AS receives_notices',
+        array_agg(q.queue ORDER BY q.queue), array_agg(q.receives_notices ORDER BY q.queue))
+      FROM (SELECT * FROM alkstore_front.spread_queues s WHERE s.queue <> base UNION ALL SELECT base, notices WHERE spread) q);
     PERFORM alkstore_front.refuse_stranded(base, spread), alkstore_front.refuse_settings(base, spread);
   END IF;
   IF changes OR spread THEN
@@ -132,12 +136,16 @@ EXCEPTION
     RAISE;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore_front.spread_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true);
+CREATE OR REPLACE FUNCTION alkstore_front.spread_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, false);
 COMMENT ON FUNCTION alkstore_front.spread_tenants IS
 'Routes each tenant of `queue` by its full name, and copies the queue''s settings to every shard. Returns false if it was already spread.';
 
-CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, false);
-COMMENT ON FUNCTION alkstore_front.gather_tenants IS 'Undoes spread_tenants. Returns false if `queue` was not spread.';
+CREATE OR REPLACE FUNCTION alkstore_front.spread_notices(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, true);
+COMMENT ON FUNCTION alkstore_front.spread_notices IS
+'Like spread_tenants, and also lets `queue` receive notices of dead jobs on every shard. Returns false if it already does.';
+
+CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, false, false);
+COMMENT ON FUNCTION alkstore_front.gather_tenants IS 'Undoes spread_tenants and spread_notices. Returns false if `queue` was not spread.';
 
 -- A new shard needs the settings before it gets tenants.
 DO $$ BEGIN PERFORM alkstore_front.copy_settings(s.queue) FROM alkstore_front.spread_queues s; END $$;

@@ -490,10 +490,13 @@ def test_a_reader_of_activity_sees_tasks_after_an_upgrade(
     databases.drop(name)
 
 
-def test_a_status_needs_its_queue(pg_url: str) -> None:
-    with pytest.raises(psycopg.Error, match="invalid_name: a router needs the queue") as caught:
-        rows(pg_url, "SELECT * FROM alkstore.get_status(NULL, 1)")
-    assert caught.value.sqlstate == "AK001"
+def test_a_status_is_found_without_its_queue(pg_url: str, shards: list[str]) -> None:
+    front.make(pg_url, shards)  # assigns the ranges of IDs
+    status = "SELECT queue, state FROM alkstore.get_status(NULL, {})"
+    for queue in QUEUES:
+        [(job_id,)] = rows(pg_url, f"SELECT alkstore.enqueue('{queue}', '1')")
+        assert rows(pg_url, status.format(job_id)) == [(queue, "waiting")]
+    assert rows(pg_url, status.format(9 * 10**14)) == [(None, "unknown")]
 
 
 def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(

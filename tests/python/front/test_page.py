@@ -30,13 +30,13 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     page = PAGE.replace("DATABASE jobs", f"DATABASE {name}")
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
-    configure_shards, tenants, spread, produce, add_shard, move = blocks(page, "sql")
+    configure_shards, tenants, notices, spread, produce, add_shard, move = blocks(page, "sql")
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(configure_shards)
         assert run(generate) == ""
-        connection.execute(tenants + spread + produce * 50)
+        connection.execute(notices + tenants + spread + produce * 50)
         with alkstore.open(empty_pg_url) as store:
             done: list[alkstore.JobHandle] = []
             with running(store, {"clicks/0": done.append, "clicks/1": done.append}):

@@ -116,7 +116,7 @@ def test_a_spread_queue_behaves_as_in_a_single_database(
 
 def test_only_the_tenants_of_a_spread_queue_leave_its_shard(select: Select) -> None:
     assert select(f"{SPREAD}, {SPREAD}") == [(True, False)]
-    assert select("* FROM alkstore_front.spread_queues") == [("b",)]
+    assert select("queue FROM alkstore_front.spread_queues") == [("b",)]
     counts = (
         "count(*) FROM generate_series(1, 100) i, {}('{}/tenant=' || i, '1') id GROUP BY id > 1e14"
     )
@@ -166,7 +166,7 @@ def test_invalid_calls_are_refused(select: Select, roles: Roles) -> None:
     for call, error in {
         "set_shared_limit('b', rate => 1)": "cannot share a limit",
         f"set_limit('{NOTICES}', 1)": "cannot share a limit",
-        "set_dead_notice('b', 'b')": "cannot send notices",
+        "set_dead_notice('b', 'b')": r"cannot send notices.*\n.*spread_notices\('b'\)",
         f"set_dead_notice('{FAR}', 'b')": "same shard",
         "sweep_expired('b', 0)": "n must",
         "active_tenants('b', n => 0)": "n must",
@@ -185,18 +185,39 @@ def test_invalid_calls_are_refused(select: Select, roles: Roles) -> None:
             operator(GATHER)
 
 
-def test_notices_are_claimed_and_settled_on_every_shard(select: Select) -> None:
-    select(f"{SPREAD}, set_dead_notice('b', '{NOTICES}')")
+def test_a_notice_queue_is_spread_and_gathered(select: Select) -> None:
+    spread, gather = "alkstore_front.spread_notices('a')", "alkstore_front.gather_tenants('a')"
+    select("set_limit('a', 1)")
+    with pytest.raises(ObjectNotInPrerequisiteState, match="'a' has a limit"):
+        select(spread)
+    select("set_limit('a')")
+    again = f"alkstore_front.spread_tenants('a'), {spread}"
+    assert select(f"{again}, {SPREAD}, {again}") == [(True, True, True, False, False)]
+    with pytest.raises(psycopg.Error, match="cannot share a limit"):
+        select("set_limit('a', 1)")
+    select("set_dead_notice('b', 'a')")
+    kill_a_job(select, NEAR)
+    with pytest.raises(ObjectNotInPrerequisiteState, match="shard 0 holds jobs of 'a'"):
+        select(gather)
+    select("ack(queue, job_id, 1) FROM claim('a', 'w')")
+    with pytest.raises(ObjectNotInPrerequisiteState, match="'b' sends its notices to 'a'"):
+        select(gather)
+    assert select(f"set_dead_notice('b'), {gather}, set_limit('a', 1)") == [(True, True, True)]
+
+
+@pytest.mark.parametrize("notices", [NOTICES, "a"])
+def test_notices_are_claimed_and_settled_on_every_shard(select: Select, notices: str) -> None:
+    select(f"{SPREAD}, alkstore_front.spread_notices('a'), set_dead_notice('b', '{notices}')")
     for queue in TENANTS:
         kill_a_job(select, queue)
     ids = []
     for request in (1, 2):
-        claim = f"claim_with_key_prefetch('{NOTICES}', 'w', instance => 'i', request => {request})"
+        claim = f"claim_with_key_prefetch('{notices}', 'w', instance => 'i', request => {request})"
         [(job_id,)] = select(f"job_id FROM {claim}")
-        assert select(f"job_id FROM find_claims('{NOTICES}', 'i', {request})") == [(job_id,)]
+        assert select(f"job_id FROM find_claims('{notices}', 'i', {request})") == [(job_id,)]
         ids.append(job_id)
     ids = [max(ids), 9 * 10**14, min(ids)]
-    claims = f"'{NOTICES}', ARRAY{ids}, '{{1, 1, 1}}'"
+    claims = f"'{notices}', ARRAY{ids}, '{{1, 1, 1}}'"
     results = select(f"job_id, result FROM settle_batch({claims}, ARRAY{['heartbeat'] * 3})")
     assert results == list(zip(ids, ["accepted", "rejected", "accepted"], strict=True))
     assert select(f"ack_batch({claims})") == [(2,)]
@@ -220,7 +241,7 @@ def test_the_other_tenants_run_while_a_shard_is_down(
             for name in (queue, NOTICES):
                 assert select(f"ack(queue, job_id, 1) FROM claim('{name}', 'w')") == [(True,)]
             select(f"sweep_expired('b'), {check_in}")
-            for call in ("pause('b')", "purge_history('b', 0)", SPREAD):
+            for call in ("pause('b')", "fire_schedules('s')", "purge_history('b', 0)", SPREAD):
                 with pytest.raises(ConnectionFailure):
                     select(call)
             with outage(shards[1 - down]), pytest.raises(ConnectionFailure):

@@ -20,6 +20,7 @@ from starlette.testclient import TestClient
 import alkstore
 import alkstore.web
 from alkstore.consume import claimers
+from alkstore.runner import run
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.outage import outage
@@ -27,6 +28,7 @@ from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
 TENANTS = "x", "v"  # on shard 0, which is the home of the queue b, and on shard 1
+UNSPREAD = "c", "a"  # queues on shard 0 and on shard 1
 JOBS = "SELECT job_id FROM alkstore.jobs"
 either_shard = pytest.mark.parametrize("down", [0, 1], ids=["home", "other"])
 
@@ -64,15 +66,21 @@ class Shop:
         app.limit("b", concurrency=concurrency, per_tenant=True)
 
     @contextmanager
-    def serving(self) -> Iterator[None]:
+    def serving(self) -> Iterator[alkstore.Worker]:
         stop = alkstore.StopToken()
         with self.app.store, ThreadPoolExecutor() as pool:
-            ended = pool.submit(self.app.worker(stop=stop, sweep_s=1).run)
+            worker = self.app.worker(stop=stop, sweep_s=1, poll_s=1)
+            ended = pool.submit(worker.run)
             try:
-                yield
+                yield worker
             finally:
                 stop.set()
                 ended.result()
+
+
+def schedule_work(shards: list[str], shard: int) -> None:
+    job = f"'b/tenant={TENANTS[shard]}', '{json.dumps({'task': 'work', 'args': ['scheduled']})}'"
+    rows(shards[shard], f"SELECT alkstore.schedule('s', '@every 1s', {job})")
 
 
 def python(*arguments: str) -> str:
@@ -158,6 +166,26 @@ def test_an_idle_worker_finds_tenants_during_an_outage(
 
 
 @either_shard
+def test_a_worker_fires_schedules_and_stays_ready_during_an_outage(
+    pg_url: str, shards: list[str], down: int, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(run, "_PROBE_INTERVAL_S", 0.1)
+    shop = Shop(pg_url)
+    assert rows(pg_url, f"SELECT alkstore_front.queue_shard('{UNSPREAD[down]}')") == [(down,)]
+    shop.app.task(name="other", queue=UNSPREAD[down])(lambda: None)
+    with shop.serving() as worker:
+        until(shop.ticked.is_set)
+        checks = run._HealthChecks(worker)
+        with outage(shards[down]):
+            schedule_work(shards, 1 - down)
+            until(lambda: len(shop.ran) >= 2)
+            threading.Thread(target=checks.probe, args=[worker.stop]).start()
+            until(lambda: not worker._health.claims_succeed and not checks._why_not_ready())
+            with outage(shards[1 - down]):
+                until(lambda: checks._why_not_ready() == "the database is not answering")
+
+
+@either_shard
 def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
     pg_url: str, shards: list[str], down: int, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -173,35 +201,57 @@ def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
             assert not changed.ran
             assert "starts with the stored settings" not in caplog.text
             stack.enter_context(same.serving())
-            until(lambda: same.ran and same.dead)
+            schedule_work(shards, 1 - down)
+            until(lambda: {*same.ran} == {"up", "scheduled"} and same.dead)
         same.work.using(tenant=TENANTS[down]).enqueue("back")
-        until(lambda: same.ran == ["up", "back"] and same.ticked.is_set())
+        until(lambda: "back" in same.ran and same.ticked.is_set())
 
 
 DJANGO = """
-import importlib, json, os, signal, sys, django
+import importlib, json, os, signal, sys, time, django
 from django.conf import settings
 from django.core.management import call_command
 
 settings.configure(
     INSTALLED_APPS=["alkstore.django"],
-    DATABASES={"default": json.loads(sys.argv[1])},
+    DATABASES={
+        "default": {"ENGINE": "django.db.backends.sqlite3", "NAME": ":memory:"},
+        "jobs": json.loads(sys.argv[1]),
+    },
+    ALKSTORE_DATABASE="jobs",
+    ALKSTORE_HISTORY=600,
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend", "QUEUES": ["b"]}},
 )
 django.setup()
-task = importlib.import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
-left = set(sys.argv[2:])
+call_command("migrate", verbosity=0)
+from alkstore.django import store
 
-@task(queue_name="b")
+package = "django.tasks" if django.VERSION >= (6,) else "django_tasks"
+left = {(tenant, status) for tenant in sys.argv[2:] for status in ("SUCCESSFUL", "FAILED")}
+
+@importlib.import_module(package).task(queue_name="b")
 def work(tenant):
-    left.remove(tenant)
-    if not left:
-        os.kill(os.getpid(), signal.SIGTERM)
     return tenant
 
-for tenant in left:
-    work.using(tenant=tenant).enqueue(tenant)
-call_command("alkstore_worker", "--concurrency", "1")
+def finished(task_result, **_):
+    left.remove((task_result.args[0], task_result.status))
+    if not left:
+        os.kill(os.getpid(), signal.SIGTERM)
+
+importlib.import_module(f"{package}.signals").task_finished.connect(finished)
+results = [work.using(tenant=tenant).enqueue(tenant) for tenant in sys.argv[2:]]
+for tenant in sys.argv[2:]:
+    payload = {"task": "__main__.work", "args": [tenant]}
+    queue = store.queue(f"b/tenant={tenant}")
+    expires_at = queue.get_job(queue.enqueue(payload, expires_s=1)).expires_at
+while time.time() < expires_at.timestamp() + 1:  # only a notice can report an expired job
+    time.sleep(0.1)
+call_command("alkstore_worker", "--concurrency", "1", "--sweep-s", "1")
+print(*(work.get_result(result.id).return_value for result in results))
+try:
+    work.after([work.prepare("child")]).enqueue("parent")
+except Exception as error:
+    assert "a batch needs a transaction" in str(error), error
 """
 
 
@@ -210,7 +260,8 @@ def test_django_serves_the_tenants_of_the_shards_that_are_up(
 ) -> None:
     database = {key.upper().removeprefix("DB"): it for key, it in conninfo_to_dict(pg_url).items()}
     settings = json.dumps(database | {"ENGINE": "django.db.backends.postgresql"})
-    python("-c", DJANGO, settings, *TENANTS)
+    rows(pg_url, "SELECT alkstore_front.spread_notices('django_signals')")
+    assert python("-c", DJANGO, settings, *TENANTS).split() == [*TENANTS]
     with outage(shards[0]):
         python("-c", DJANGO, settings, TENANTS[1])
-    assert not rows(pg_url, JOBS)
+    assert rows(pg_url, "SELECT state FROM alkstore.jobs") == 3 * [("dead",)]
