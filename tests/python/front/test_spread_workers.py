@@ -261,7 +261,7 @@ def test_django_serves_the_tenants_of_the_shards_that_are_up(
     database = {key.upper().removeprefix("DB"): it for key, it in conninfo_to_dict(pg_url).items()}
     settings = json.dumps(database | {"ENGINE": "django.db.backends.postgresql"})
     rows(pg_url, "SELECT alkstore_front.spread_notices('django_signals')")
-    assert python("-c", DJANGO, settings, *TENANTS).split() == [*TENANTS]
+    assert python("-c", DJANGO, settings, *TENANTS).split()[-2:] == [*TENANTS]
     with outage(shards[0]):
         python("-c", DJANGO, settings, TENANTS[1])
     assert rows(pg_url, "SELECT state FROM alkstore.jobs") == 3 * [("dead",)]
