@@ -376,7 +376,7 @@ class QueueBase(Generic[Tx]):
         A large sweep commits in chunks, unless you pass `tx`.
 
         Args:
-            n: Run a single batch that moves at most `n` jobs and deletes at most `n` rows. None
+            n: Run a single chunk that moves at most `n` jobs and deletes at most `n` rows. None
                 sweeps everything.
 
         Returns:

@@ -161,7 +161,7 @@ class Stream(Generic[Tx]):
         Args:
             offset: Delete events up to and including this offset. None deletes the events that
                 every consumer has read, or nothing if the stream has no consumers.
-            n: Run a single batch that deletes at most the `n` oldest events. None means no limit.
+            n: Run a single chunk that deletes at most the `n` oldest events. None means no limit.
 
         Returns:
             The number of events deleted.

@@ -72,7 +72,7 @@ BEGIN
 END $$;
 COMMENT ON FUNCTION alkstore.get_status(text, bigint) IS
 'Returns exactly one row with the state, progress and result of the job `job_id` of `queue`. A NULL `queue` matches any
-queue, except through a router.
+queue.
 
 The states `succeeded` and `cancelled` require history; see `set_history`. Without it, such a job is `unknown`. So is a
 job that never existed, belongs to another queue, was discarded or erased, or whose history has been deleted.
