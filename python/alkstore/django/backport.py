@@ -9,7 +9,7 @@ from typing import Self
 import django
 from django.core.exceptions import ImproperlyConfigured
 
-UPGRADE = "pip install --upgrade 'django-tasks>=0.12'"
+UPGRADE = 'pip install --upgrade "django-tasks>=0.12"'
 
 
 def outdated_version() -> str | None:

@@ -69,7 +69,7 @@ def _check_database(*, has_backend: bool) -> Iterator[checks.CheckMessage]:
     elif connection.vendor == "postgresql" and connection.Database.__name__ == "psycopg2":
         yield message(
             f"alkstore requires psycopg 3, but DATABASES[{name!r}] uses psycopg2.",
-            "Run pip install 'psycopg[binary]'. Django then uses psycopg 3 as well.",
+            'Run pip install "psycopg[binary]". Django then uses psycopg 3 as well.',
             id=f"alkstore.{level}003",
         )
     elif connection.vendor == "sqlite" and not connection.is_in_memory_db():

@@ -34,7 +34,7 @@ from ..runner.threads import call_sync
 from ..store import Store, open
 from ..target import display_name
 from ..worker import Route
-from ..worker.log_escapes import escape_loggers
+from ..worker.loggers import escape_loggers
 from . import store
 from .database import alias, fresh_connections, target
 from .declarations import (

@@ -27,9 +27,6 @@ _SCHEMA_NAME = re.compile(
     r"--[^\n]*|'alkstore'|'alkstore\.\w+'::reg\w+|'(?:[^']|'')*'|\balkstore\b(?=[.;]| FROM\b| IS\b)"
 )
 
-#: Drizzle splits a migration file at this line. For every other tool it is a comment.
-BREAKPOINT = "--> statement-breakpoint"
-
 _LEADING_COMMENTS = re.compile(r"\A(?:\s|--[^\n]*|/\*.*?\*/)*", re.DOTALL)
 _DO_BLOCK = re.compile(r"DO (\$\w*\$)(.*)\1;\s*", re.DOTALL)
 _SCHEMA_SETTING = re.compile(r"(pg_catalog\.)?current_setting\('alkstore\.schema', true\)")

@@ -61,13 +61,6 @@ def retry(
     return False
 
 
-def enable_loggers() -> None:
-    """Undo `dictConfig` and `fileConfig`, which by default disable every existing logger."""
-    for name, logger in logging.root.manager.loggerDict.copy().items():
-        if name.partition(".")[0] == "alkstore" and isinstance(logger, logging.Logger):
-            logger.disabled = False
-
-
 class LogThrottle:
     """Logs at most one warning per second for a store, across all of its threads.
 

@@ -6,7 +6,6 @@ from pathlib import Path
 
 from ..engines.installers import (
     _SQL,
-    BREAKPOINT,
     ENGINES,
     SCHEMA_VERSION,
     _postgres_installer,
@@ -15,6 +14,9 @@ from ..engines.installers import (
     installer,
     migration_statements,
 )
+
+#: Drizzle splits a migration file at this line. For every other tool it is a comment.
+BREAKPOINT = "--> statement-breakpoint"
 
 # All earlier releases. PostgreSQL needs an extension upgrade script named after each.
 _EARLIER_RELEASES = [

@@ -5,8 +5,7 @@ from __future__ import annotations
 import logging
 from functools import cache
 
-from ..engines.retries import enable_loggers
-from ..worker.log_escapes import escape_record
+from ..worker.loggers import enable_loggers, escape_record
 
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
 FORMAT_WITHOUT_LEVEL = "%(asctime)s %(message)s"

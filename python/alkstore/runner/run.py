@@ -17,7 +17,7 @@ from ..errors import AlkstoreError, StoreClosed
 from ..loops import replaces_default_loop
 from ..stop import StopToken, stop_on_signals
 from ..worker import Worker
-from ..worker.log_escapes import escape_controls
+from ..worker.loggers import escape_controls
 from . import reload
 from .application import Application, AppWorker, FindRoute
 from .http import serving

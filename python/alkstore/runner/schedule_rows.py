@@ -17,7 +17,6 @@ from ..calls import Call, Calls, Rows
 from ..calls.arguments import whole_seconds
 from ..calls.rows import to_datetime
 from ..errors import InvalidOption, InvalidSpec
-from ..job import scheduled_for_text
 from ..store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
 from .cron_syntax import StoredExpression
@@ -92,7 +91,10 @@ class Declaration(NamedTuple):
         return {"scheduled_task": task.pop("name"), "key": self.key, "when": when} | task
 
     def payload_for(self, calendar: Calendar, run_at: datetime) -> Any:
-        return {**self.payload, "scheduled_for": scheduled_for_text(run_at, zone_of(calendar))}
+        zone = zone_of(calendar)
+        # `Job.scheduled_for` reads this timestamp with its zone, in the format of RFC 9557.
+        scheduled_for = f"{run_at.astimezone(zone).isoformat()}[{zone.key}]"
+        return {**self.payload, "scheduled_for": scheduled_for}
 
 
 def keyed_name(task: str, key: str) -> str:

@@ -18,7 +18,7 @@ try:
     import_module("pydantic.type_adapter")  # version 1 does not have this module
 except ImportError as error:
     raise ImportError(
-        f"alkstore.tasks requires pydantic 2: run pip install 'pydantic>=2.14' ({error})"
+        f'alkstore.tasks requires pydantic 2: run pip install "pydantic>=2.14" ({error})'
     ) from error
 
 from ..runner.attempts import current_job

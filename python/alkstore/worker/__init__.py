@@ -8,7 +8,7 @@ the database. `Heartbeats` extends the claims meanwhile.
 from ..job import Handler
 from .handlers import HandlerLookup, Route
 from .interrupted import JobInterrupted
-from .log_escapes import escape_loggers
+from .loggers import escape_loggers
 from .worker import Worker
 
 __all__ = ["Handler", "HandlerLookup", "JobInterrupted", "Route", "Worker"]

@@ -186,7 +186,7 @@ def test_a_missing_postgresql_driver_is_reported_with_the_pip_command(
 ) -> None:
     monkeypatch.delitem(sys.modules, "alkstore.engines.postgres.engine", raising=False)
     monkeypatch.setitem(sys.modules, "psycopg", None)
-    with pytest.raises(Unavailable, match=r"pip install 'psycopg\[binary\]'"):
+    with pytest.raises(Unavailable, match=r'pip install "psycopg\[binary\]"'):
         alkstore.open("postgresql://localhost/app")
 
 

@@ -100,4 +100,4 @@ def test_only_tasks_need_pydantic():
     )
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
     assert done.stdout == "imported\n"
-    assert "pip install 'pydantic>=2.14'" in done.stderr.splitlines()[-1]
+    assert 'pip install "pydantic>=2.14"' in done.stderr.splitlines()[-1]

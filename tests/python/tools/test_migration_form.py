@@ -14,8 +14,8 @@ import pytest
 
 import alkstore
 from alkstore.engines import installers
-from alkstore.engines.installers import BREAKPOINT, ENGINES
-from alkstore.ops.artifacts import migration_script
+from alkstore.engines.installers import ENGINES
+from alkstore.ops.artifacts import BREAKPOINT, migration_script
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.commands import failure, run
 

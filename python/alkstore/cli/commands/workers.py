@@ -267,7 +267,7 @@ def _import(name: str, directory: str, is_bare: bool) -> ModuleType:
 
 def _print_traceback(error: BaseException) -> None:
     """Print an exception of the application, without the loader's own frame."""
-    from ...worker.log_escapes import escape_controls  # `workers` does not load the worker
+    from ...worker.loggers import escape_controls  # `workers` does not load the worker
 
     frames = error.__traceback__ and error.__traceback__.tb_next
     text = "".join(traceback.format_exception(type(error), error, frames))

@@ -12,7 +12,7 @@ from ....errors import AlkstoreError, with_notes
 from ....runner.options import add_options, read_options
 from ....runner.run import run
 from ....worker import Worker
-from ....worker.log_escapes import escape_controls
+from ....worker.loggers import escape_controls
 from ...project import Loader
 
 

@@ -1,6 +1,7 @@
-"""Shows control characters in the log as text, so that a job's data cannot control a terminal.
+"""Keeps the package's loggers enabled, and shows control characters in their records as text.
 
-This is a filter instead of a formatter, because the log handlers may belong to the application.
+A job's data could otherwise control a terminal. Escaping uses a filter instead of a formatter,
+because the log handlers may belong to the application.
 """
 
 from __future__ import annotations
@@ -53,3 +54,10 @@ def _replace_message(record: logging.LogRecord, message: str) -> None:
         )
     if record.getMessage() != message:
         record.msg, record.args = message, ()
+
+
+def enable_loggers() -> None:
+    """Undo `dictConfig` and `fileConfig`, which by default disable every existing logger."""
+    for name, logger in logging.root.manager.loggerDict.copy().items():
+        if name.partition(".")[0] == "alkstore" and isinstance(logger, logging.Logger):
+            logger.disabled = False
