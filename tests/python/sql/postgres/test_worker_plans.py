@@ -65,8 +65,11 @@ def test_calls_cost_about_the_same_behind_any_backlog(session: Session) -> None:
     session.empty()
     session.store(READY, 1_000)
     believed_full = costs()
-    for case in (believed_empty, known_full, believed_full):  # the indexes are a level deeper
-        assert {name: pages for name, pages in case.items() if pages > 2 * thousand[name]} == {}
+    allowed = {name: 2 * pages for name, pages in thousand.items()}  # indexes are a level deeper
+    # Unlike a bitmap scan, an index scan can access a page for each of the 16 jobs.
+    allowed["find"] += 16
+    for case in (believed_empty, known_full, believed_full):
+        assert {name: pages for name, pages in case.items() if pages > allowed[name]} == {}
 
 
 @pytest.mark.parametrize("capacity", [0, 2])
