@@ -16,7 +16,7 @@ import alkstore
 from alkstore import Store
 from alkstore.engines.postgres import connections
 from alkstore.engines.postgres import notifier as _postgres_notifier
-from alkstore.engines.wakeup import Wakeup
+from alkstore.wakeup import Wakeup
 from tests.harness.server import Server
 from tests.python.helpers.consumers import Consumer, ConsumerSpy, observer, until_idle
 from tests.python.helpers.waiting import until
