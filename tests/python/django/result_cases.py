@@ -87,7 +87,8 @@ def unstorable(index):
 @task_options(max_attempts=3)
 @task
 def flaky():
-    if errors := [Snooze(1), OSError("down"), Retry("later")][current_job().attempt - 1 :]:
+    # A short snooze could end during the drain, whose extra claim would skip an attempt number.
+    if errors := [Snooze(600), OSError("down"), Retry("later")][current_job().attempt - 1 :]:
         raise errors[0]
     return "at last"
 
