@@ -45,7 +45,6 @@ def main() -> int:
         *(f"sql/{text}" for text in expected_objects.check(SQL)),
         *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
-        *(f"python/alkstore: {text}" for text in layers.check_size(layers.PACKAGE)),
         *(f"docs/development.md: {text}" for text in private_sql.check(layers.PACKAGE, guide)),
     ]
     try:

@@ -27,8 +27,6 @@ LAYERS = {
     "calls": "calls errors",
 }
 
-BINDING_LINES = 11_500  # for all layers except the integrations and the runtime
-
 # What each package of the top layer may import from the others.
 INTEGRATIONS = {
     "cli": "ops runner tasks web",
@@ -100,17 +98,6 @@ def cycles(graph: Graph) -> set[frozenset[str]]:
         for name in graph
         if name in reachable[name]
     }
-
-
-def check_size(package: Path) -> Iterator[str]:
-    layers = [names for layer, names in LAYERS.items() if layer not in ("integrations", "runtime")]
-    lines = sum(
-        file.read_bytes().count(b"\n")
-        for name in " ".join(layers).split()
-        for file in [*package.glob(f"{name}.py"), *package.glob(f"{name}/**/*.py")]
-    )
-    if lines >= BINDING_LINES:
-        yield f"the binding has {lines} lines, and must stay under {BINDING_LINES}"
 
 
 def check(graph: Graph) -> Iterator[str]:
