@@ -13,7 +13,7 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from bench import sustained
+from bench import footprint, sustained
 from bench.__main__ import BENCHMARKS, main
 from bench.comparison import installation
 from bench.harness import latency, report
@@ -95,6 +95,11 @@ def test_a_result_replaces_only_its_own_part_of_the_page(
     assert head.endswith(report.BEGIN.format(name))
     assert before.startswith(head)
     assert tail == before[before.index(report.END, len(head)) :]
+
+
+@pytest.mark.parametrize("row", footprint.ROWS, ids=lambda row: row.title)
+def test_every_operation_of_the_footprint_runs(row: footprint.Row) -> None:
+    assert row.case.cpu_s(1) > 0
 
 
 def test_a_sustained_run_samples_every_second(monkeypatch: pytest.MonkeyPatch) -> None:
