@@ -6,7 +6,7 @@ from random import Random
 
 from tests.model.admin_steps import AdminSteps
 from tests.model.claim_steps import ClaimSteps
-from tests.model.machine_base import OUTBOX_QUEUE, until_done
+from tests.model.machine_base import OUTBOX_QUEUE
 
 
 class ChildSteps(AdminSteps, ClaimSteps):
@@ -136,7 +136,9 @@ class ChildSteps(AdminSteps, ClaimSteps):
         self.log_step(f"cancel the batch {id} in {queue}, {n} jobs at a time")
         self.assert_agree(
             self.model.cancel_batch(queue, id),
-            lambda driver: until_done(driver.cancel_batch, queue, self.engine_id(driver, id), n=n),
+            lambda driver: self.delete_in_steps(
+                driver, driver.cancel_batch, queue, self.engine_id(driver, id), n=n
+            ),
         )
 
     def get_batch(self, rng: Random) -> None:

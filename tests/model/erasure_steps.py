@@ -20,7 +20,7 @@ class ErasureSteps(ScheduleSteps):
         self.log_step(f"erase the tenant {tenant}, {n} rows at a time")
         self.assert_agree(
             self.model.erase_tenant(tenant),
-            lambda driver: until_done(driver.erase_tenant, tenant, n=n),
+            lambda driver: self.delete_in_steps(driver, driver.erase_tenant, tenant, n=n),
         )
         self.compare_schedules()
 

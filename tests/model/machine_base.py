@@ -2,7 +2,10 @@
 
 from __future__ import annotations
 
+from collections import Counter
 from collections.abc import Callable, Sequence
+from functools import wraps
+from itertools import pairwise
 from random import Random
 from typing import Any
 
@@ -100,6 +103,28 @@ class MachineBase:
             self.assert_agree(expected, call)
 
     # -- Job IDs, which each engine assigns independently
+
+    def delete_in_steps(
+        self, driver: Any, call: Callable[..., tuple[int, bool]], *arguments: Any, n: int | None
+    ) -> int:
+        """Like `until_done`, but also check that the jobs of each serial key go newest first."""
+        calls_survived: Counter[tuple[str, str, int]] = Counter()
+
+        def serial_jobs() -> list[tuple[str, str, int]]:
+            jobs = (dict(zip(JOB_COLUMNS, row, strict=True)) for row in driver.jobs())
+            live = (job for job in jobs if job["serial_key"] and job["state"] != "dead")
+            return [(job["queue"], job["serial_key"], job["job_id"]) for job in live]
+
+        @wraps(call)
+        def step(*arguments: Any) -> tuple[int, bool]:
+            calls_survived.update(serial_jobs())
+            return call(*arguments)
+
+        total = until_done(step, *arguments, n=n)
+        for older, newer in pairwise(sorted(calls_survived.keys() - serial_jobs())):
+            if older[:2] == newer[:2]:
+                assert calls_survived[older] >= calls_survived[newer], f"{newer} outlived {older}"
+        return total
 
     def engine_id(self, driver: Any, id: int) -> int:
         """Translate a model ID. An unknown ID maps to one that the engine has never assigned."""

@@ -188,7 +188,8 @@ def apply_to_found(
     if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
         chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
-        jobs = (job for chunk in chunks for job in matching(chunk))
+        newest_first = action == "cancel"  # see in_order
+        jobs = (job for chunk in chunks for job in sorted(matching(chunk), reverse=newest_first))
         return apply_to(store, action, jobs, timing)
 
     def change(batch: list[int], tx: Transaction) -> list[int]:
@@ -216,6 +217,14 @@ def apply_to_found(
 def revive(store: Store, views: Views, jobs: Iterable[Job]) -> Iterator[int]:
     """Revive the given jobs, children before their parents. Yields as `apply` does."""
     return apply_to(store, "revive", _parents_last(views, jobs, itemgetter(1)))
+
+
+def cancel(store: Store, views: Views, jobs: Iterable[Job]) -> Iterator[int]:
+    """Cancel the given jobs singly, in the order of `apply_to_found`. Yields as `apply` does."""
+    jobs = list(jobs)
+    parents = _parents(views, (job_id for _, job_id in jobs)) if _has_children(views) else set()
+    for job in sorted(jobs, key=lambda job: (0, job[1]) if job[1] in parents else (1, -job[1])):
+        yield from apply_to(store, "cancel", [job])
 
 
 def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:

@@ -6,7 +6,6 @@ from collections.abc import Iterator, Mapping
 from contextlib import suppress
 from functools import partial
 from itertools import islice
-from operator import itemgetter
 from time import monotonic
 from urllib.parse import unquote
 
@@ -222,10 +221,8 @@ def perform_confirmed(
             with connect_views(target, schema) as views:
                 affected = total_affected(action, bulk.revive(store, views, _selection(form)))
         elif action == "cancel":
-            # A parent, which has the lower ID, must be cancelled and committed before its child.
-            jobs = sorted(_selection(form), key=itemgetter(1))
-            counts = (count for job in jobs for count in bulk.apply_to(store, action, [job]))
-            affected = total_affected(action, counts)
+            with connect_views(target, schema) as views:
+                affected = total_affected(action, bulk.cancel(store, views, _selection(form)))
         else:
             affected = total_affected(action, bulk.apply_to(store, action, _selection(form)))
     result = {"did": action, "took": str(affected)}

@@ -10,9 +10,12 @@
 --     checking  This pass has found only marked batches. If it ends that way, the next pass deletes.
 --     marking   This pass has marked a batch, and others may have been added behind it. The next pass checks again.
 --     deleting  This pass deletes the children of each batch and then its parent. It is repeated while locked jobs remain.
--- Bound: a step deletes n jobs, makes 6n + 100 moves between batches, and deletes 50 * max(n, 1000) rows of ended children.
+--     serial    The jobs of a serial_key must go newest first, or a worker could run one without its predecessor. A key can span
+--               nested batches, so deleting pauses at the first serial job in one, until _cancel_serial has deleted all of them.
+-- Bound: a step deletes n jobs, makes 6n + 100 moves between batches, and deletes 50 * max(n, 1000) rows of ended children. It
+--   searches 10 * max(n, 100) children for serial jobs.
 
--- Cancels up to n of the jobs without waiting, and returns their number. `parents` says whether to cancel parents or other jobs.
+-- Cancels the newest n of the jobs without waiting, and returns their number. `parents` says whether to cancel parents or other jobs.
 CREATE OR REPLACE FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) RETURNS bigint
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -29,6 +32,7 @@ BEGIN
   FROM (
     SELECT j.id, coalesce(j.unique_key, j.serial_key) IS NOT NULL AS has_key FROM alkstore._job j
     WHERE j.id = ANY (job_ids) AND (parents OR j.gated IS NULL)
+    ORDER BY j.id DESC
     LIMIT n
     FOR UPDATE SKIP LOCKED) l;
   IF ids IS NULL THEN
@@ -37,6 +41,7 @@ BEGIN
   blocked := alkstore._lock_tracked(ids, true);
   IF keyed IS NOT NULL THEN
     blocked := blocked || alkstore._lock_keyed(keyed);
+    blocked := blocked || alkstore._keep_predecessors(job_ids, blocked || ARRAY(SELECT unnest(job_ids) EXCEPT SELECT unnest(ids)));
   END IF;
   ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
   FOR jobs IN
@@ -117,9 +122,56 @@ BEGIN
   RETURN children + tallies;
 END $$;
 
+-- True if the batch `parent` is `root` or is nested in it. To bound the cost, a batch that is more than 32 levels deep counts if it is
+-- marked. At worst, that cancels jobs on behalf of another unfinished cancel_batch.
+CREATE OR REPLACE FUNCTION alkstore._is_within_batch(parent bigint, root bigint) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  ancestor bigint := parent;
+BEGIN
+  FOR depth IN 0..32 LOOP
+    IF ancestor IS NULL OR ancestor <= root THEN
+      RETURN ancestor IS NOT DISTINCT FROM root;
+    END IF;
+    ancestor := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = ancestor);
+  END LOOP;
+  RETURN (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = parent) IS NOT NULL;
+END $$;
+
+-- Cancels up to n serial descendants of `root`, newest first. No index lists a whole tree in that order, so this reads the next `width`
+-- children of all batches, from the ID `next_id` down. Returns where to continue, which is NULL at the end.
+CREATE OR REPLACE FUNCTION alkstore._cancel_serial(root bigint, n bigint, width bigint, INOUT next_id bigint, OUT cancelled bigint)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  edge bigint := (
+    SELECT c.job_id FROM alkstore._child c WHERE c.job_id > root AND c.job_id <= next_id ORDER BY c.job_id DESC OFFSET width LIMIT 1);
+  batch record;
+  ids bigint[] := '{}'::bigint[];
+  kept bigint[] := '{}'::bigint[];
+BEGIN
+  FOR batch IN
+    SELECT c.parent_id, array_agg(c.job_id) AS ids
+    FROM (SELECT o.job_id, o.parent_id, o.outcome FROM alkstore._child o WHERE o.job_id > coalesce(edge, root) AND o.job_id <= next_id OFFSET 0) c
+    WHERE c.outcome = 'live' AND (SELECT j.serial_key FROM alkstore._job j WHERE j.id = c.job_id) IS NOT NULL
+    GROUP BY c.parent_id
+  LOOP
+    CONTINUE WHEN NOT alkstore._is_within_batch(batch.parent_id, root);
+    ids := ids || batch.ids;
+    IF NOT alkstore._mark_batch(batch.parent_id, true) THEN
+      kept := kept || batch.ids;
+    END IF;
+  END LOOP;
+  kept := kept || alkstore._keep_predecessors(ids, kept);
+  cancelled := alkstore._cancel_unlocked(ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(kept)), n, false);
+  next_id := coalesce((SELECT max(j.id) FROM alkstore._job j WHERE j.id = ANY (ids)), edge);
+END $$;
+
 -- Cancels the children of a marked batch that are not parents. If no live child remains, it then cancels the parent, or removes the
 -- mark of a dead one, and sets `done`. The two budgets are reduced by the jobs and the rows of _purge_batch that were deleted.
 -- `is_blocked` keeps the parent because a nested batch is unfinished. If that batch's parent is dead, no live child shows this.
+-- `done` is NULL if _cancel_serial must run first, because another batch may hold the successor of a serial child.
 CREATE OR REPLACE FUNCTION alkstore._empty_batch(
   parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE
@@ -133,7 +185,14 @@ BEGIN
   -- The spare candidates take the place of locked jobs.
   ids := ARRAY(
     SELECT c.job_id FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT job_budget + 100);
-  IF ids <> '{}' THEN
+  IF ids <> '{}' AND job_budget > 0 THEN
+    IF is_blocked OR (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = parent) IS NOT NULL THEN
+      PERFORM FROM alkstore._job j WHERE j.id = ANY (ids) AND j.serial_key IS NOT NULL;
+      IF FOUND THEN
+        done := NULL;
+        RETURN;
+      END IF;
+    END IF;
     job_budget := job_budget - alkstore._cancel_unlocked(ids, job_budget, false);
   END IF;
   IF is_blocked THEN
@@ -188,6 +247,8 @@ DECLARE
   moves bigint;
   row_budget bigint;
   emptied record;
+  searched record;
+  has_searched boolean := false;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   n := coalesce(alkstore._check_option('n', n, 0), 1000);
@@ -225,6 +286,15 @@ BEGIN
   row_budget := 50 * greatest(n, 1000);
   WHILE moves > 0 LOOP
     moves := moves - 1;
+    IF phase = 'serial' THEN  -- `passed` holds the position of the search
+      EXIT WHEN has_searched;
+      has_searched := true;
+      searched := alkstore._cancel_serial(root, n - cancelled, 10 * greatest(n, 100), passed);
+      cancelled := cancelled + searched.cancelled;
+      passed := searched.next_id;
+      EXIT WHEN passed IS NOT NULL;
+      phase := 'deleting';
+    END IF;
     -- A pass starts at the root. It starts again if another call has deleted, revived or locked a batch on the path.
     IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, false) THEN
       here := root;
@@ -251,7 +321,11 @@ BEGIN
       emptied := alkstore._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
       cancelled := n - emptied.job_budget;
       row_budget := emptied.row_budget;
-      IF NOT emptied.done THEN
+      IF emptied.done IS NULL THEN
+        phase := 'serial';
+        passed := 9223372036854775807;
+        CONTINUE;
+      ELSIF NOT emptied.done THEN
         EXIT WHEN cancelled = n OR row_budget = 0;
         blocked := next_id;
       ELSIF here = root THEN

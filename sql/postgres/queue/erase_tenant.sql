@@ -8,7 +8,7 @@
 --   indexes would slow down every job. Meanwhile, workers move jobs from one table to another.
 -- Approach: the steps read all job tables together in ID order, and save their position (purge_history.sql). A job keeps its ID when
 --   it is acked, dies or is revived, so one snapshot shows whether a range of IDs is clean. The order also puts a parent before its
---   children, and a job before the notice of its death.
+--   children, and a job before the notice of its death. Only the jobs of a serial_key go newest first; see _erase_serial.
 -- Bound: a step deletes n records, and reads a window of 20 * max(n, 100) rows of each job table. The schedules are read in full in
 --   the first and last windows, and the tables of _erase_settings after the last.
 
@@ -87,6 +87,47 @@ BEGIN
   RETURN (cardinality(live) + cardinality(dead))::bigint;
 END $$;
 
+-- Deletes up to n jobs that share a serial_key with one of `job_ids`, and returns their number. The newest of a key go first, or a
+-- worker could run one without its predecessor. They can be ahead of the scan, which deletes their records when it reaches them.
+CREATE OR REPLACE FUNCTION alkstore._erase_serial(suffix text, job_ids bigint[], n bigint) RETURNS bigint
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  line record;
+  batch record;
+  ids bigint[] := '{}'::bigint[];
+  locked bigint[];
+  kept bigint[];
+BEGIN
+  FOR line IN SELECT DISTINCT j.queue, j.serial_key FROM alkstore._job j WHERE j.id = ANY (job_ids) LOOP
+    -- With an equality on `turn`, the planner could read the primary key backward instead of _keyed_job_line.
+    ids := ids || ARRAY(
+      SELECT l.job_id FROM generate_series(0, 2) t (turn), LATERAL (
+        SELECT k.job_id FROM alkstore._keyed_job k
+        WHERE k.queue = line.queue AND k.serial_key = line.serial_key AND k.turn BETWEEN t.turn AND t.turn
+        ORDER BY k.turn DESC, k.job_id DESC
+        LIMIT n - cardinality(ids)) l
+      ORDER BY l.job_id DESC
+      LIMIT n - cardinality(ids));
+    EXIT WHEN cardinality(ids) = n;
+  END LOOP;
+  locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) FOR UPDATE SKIP LOCKED);
+  kept := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(locked)) || alkstore._lock_tracked(locked, true) || alkstore._lock_keyed(locked);
+  -- A parent that will be erased must not start because its children went first.
+  FOR batch IN
+    SELECT c.parent_id, array_agg(c.job_id) AS ids
+    FROM (SELECT o.job_id, o.parent_id FROM alkstore._child o WHERE o.job_id = ANY (locked) OFFSET 0) c
+    GROUP BY c.parent_id
+  LOOP
+    PERFORM FROM alkstore._job j WHERE j.id = batch.parent_id;
+    CONTINUE WHEN NOT FOUND OR NOT EXISTS (SELECT FROM alkstore._find_erasable(suffix, batch.parent_id - 1, batch.parent_id, 1));
+    IF NOT alkstore._mark_batch(batch.parent_id, true) THEN
+      kept := kept || batch.ids;
+    END IF;
+  END LOOP;
+  RETURN alkstore._erase_jobs(ids, '{}', kept || alkstore._keep_predecessors(ids, kept), n, 0);
+END $$;
+
 -- Deletes up to n of the tenant's jobs and records in a window. Returns their number, and the lowest ID that remains there.
 CREATE OR REPLACE FUNCTION alkstore._erase_window(
   suffix text, passed bigint, last_id bigint, n bigint, width bigint, OUT deleted bigint, OUT remaining bigint)
@@ -101,6 +142,7 @@ DECLARE
   statuses bigint[];
   locked bigint[];
   kept bigint[];
+  serial_ids bigint[];
   history record;
 BEGIN
   deleted := 0::bigint;
@@ -112,6 +154,10 @@ BEGIN
   IF ids IS NULL THEN
     RETURN;
   END IF;
+  serial_ids := ARRAY(
+    SELECT k.job_id FROM (SELECT o.job_id, o.queue, o.serial_key FROM alkstore._keyed_job o WHERE o.job_id = ANY (live) OFFSET 0) k
+    WHERE k.serial_key IS NOT NULL AND alkstore._is_of_tenant(k.queue, suffix));
+  live := ARRAY(SELECT unnest(live) EXCEPT SELECT unnest(serial_ids));
   locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (live) FOR UPDATE SKIP LOCKED);
   kept := ARRAY(SELECT unnest(live) EXCEPT SELECT unnest(locked)) || alkstore._lock_tracked(locked, true) || alkstore._lock_keyed(locked);
   locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
@@ -134,6 +180,9 @@ BEGIN
   IF history.locked = history.total AND deleted = cardinality(statuses || batches) THEN
     deleted := deleted + alkstore._delete_attempts(history.job_ids, history.attempts, n - deleted);
     deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
+    IF serial_ids <> '{}' AND deleted < n THEN
+      deleted := deleted + alkstore._erase_serial(suffix, serial_ids, n - deleted);
+    END IF;
   END IF;
   remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);
 END $$;

@@ -18,6 +18,10 @@
 -- Pass 2 cancels the children of each batch, and then its parent. The walk consists of moves that each cost a few index probes.
 -- Its position is stored in the root's row, so the next call does not have to descend again: `at_id` is the current batch, and
 -- `after_id` is the last nested batch that was visited from there.
+--
+-- The jobs of a serial_key must go newest first, or a worker could run one without its predecessor. A key can span nested batches,
+-- so pass 2 pauses at the first serial job in one, until pass 3 has cancelled all of them. No index lists a whole tree by ID. Pass 3
+-- therefore reads the children of all batches down to the root's ID, and `after_id` is the last one that it has read.
 
 -- Result table: the result of the most recent call, in at most one row.
 CREATE TABLE IF NOT EXISTS __alkstore_cancelled (
@@ -77,7 +81,7 @@ BEGIN
   INSERT INTO __alkstore_walk_batch(root_id, n)
   SELECT NEW.id, NEW.n FROM (
     WITH RECURSIVE moves(remaining) AS (
-      SELECT 4 * min(NEW.n, 100000, 1 + max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
+      SELECT 4 * min(NEW.n, 100000, 2 + 2 * max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
       FROM __alkstore_batch WHERE id = NEW.id
       UNION ALL
       SELECT remaining - 1 FROM moves WHERE remaining > 1)
@@ -111,6 +115,8 @@ BEGIN
   INSERT INTO __alkstore_batch_move(action, root_id, at_id, next_id)
   SELECT
     CASE
+      WHEN w.pass = 3 THEN 'search'
+      WHEN w.at_id <> NEW.root_id AND (SELECT serial_key FROM __alkstore_key WHERE id = w.next_id) IS NOT NULL THEN 'pause'
       WHEN w.next_id IS NOT NULL THEN iif(EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = w.next_id), 'enter', 'cancel')
       WHEN w.pass = 1 THEN 'leave'
       WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = w.at_id) THEN 'unmark'
@@ -119,11 +125,11 @@ BEGIN
     END,
     NEW.root_id, w.at_id, w.next_id
   FROM (
-    SELECT r.pass, r.at_id, coalesce(
+    SELECT r.pass, r.at_id, iif(r.pass = 3, (SELECT max(id) FROM __alkstore_child WHERE id > r.id AND id < r.after_id), coalesce(
       (SELECT id FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = r.at_id AND id > r.after_id ORDER BY id LIMIT 1),
       iif(r.pass = 1, NULL, (
-        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id LIMIT 1))
-    ) AS next_id
+        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id DESC LIMIT 1))
+    )) AS next_id
     FROM __alkstore_batch r WHERE r.id = NEW.root_id LIMIT 1 OFFSET 0) w;
 END;
 
@@ -131,6 +137,9 @@ END;
 --
 --   enter   Marks the nested batch `next_id`, and continues there.
 --   cancel  Cancels the job `next_id`, which has no children.
+--   pause   Starts pass 3.
+--   search  Cancels `next_id` if it is a serial descendant of the root, or resumes pass 2 if it is NULL. To bound the cost, a batch that
+--           is more than 32 levels deep counts if it is marked. At worst, that cancels jobs on behalf of another unfinished call.
 --   trim    Counts and deletes 16 rows of ended children. Deleting the parent would otherwise delete any number of them at once.
 --   leave   Returns to the enclosing batch, or starts pass 2 at the root.
 --   unmark  Leaves, and ends the mark of a dead parent.
@@ -143,8 +152,20 @@ BEGIN
   UPDATE __alkstore_batch SET at_id = NEW.next_id, after_id = 0 WHERE id = NEW.root_id;
 END;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'cancel'
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move
+WHEN NEW.action IN ('cancel', 'pause', 'search')
 BEGIN
+  UPDATE __alkstore_batch
+  SET pass = iif(NEW.next_id IS NULL, 2, 3), after_id = iif(NEW.action = 'pause', 9223372036854775807, coalesce(NEW.next_id, 0))
+  WHERE id = NEW.root_id AND NEW.action <> 'cancel';
+  SELECT RAISE(IGNORE) WHERE NEW.action = 'pause' OR NEW.action = 'search' AND NOT EXISTS (
+    WITH RECURSIVE up(parent, id, depth) AS (
+      SELECT parent_id, parent_id, 0 FROM __alkstore_child
+      WHERE id = NEW.next_id AND outcome IS NULL AND (SELECT serial_key FROM __alkstore_key WHERE id = NEW.next_id) IS NOT NULL
+      UNION ALL
+      SELECT parent, (SELECT parent_id FROM __alkstore_batch WHERE id = up.id), depth + 1 FROM up WHERE id > NEW.root_id AND depth < 33)
+    SELECT 1 FROM up WHERE id = NEW.root_id OR depth = 33 AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = parent) IS NOT NULL);
+  INSERT INTO __alkstore_mark_batch(id) SELECT parent_id FROM __alkstore_child WHERE id = NEW.next_id AND NEW.action = 'search';
   INSERT INTO __alkstore_cancel(id) VALUES (NEW.next_id);
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;

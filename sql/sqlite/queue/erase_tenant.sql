@@ -64,8 +64,8 @@ BEGIN
   INSERT INTO __alkstore_erase_setting(kind, name, n)
   SELECT 'schedule', name, NEW.n FROM __alkstore_schedule_2 WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix
   LIMIT iif(NEW.passed = -9223372036854775807 OR NEW.edge IS NULL, NEW.n, 0);
-  INSERT INTO __alkstore_erase_job(id, n)
-  SELECT DISTINCT id, NEW.n
+  INSERT INTO __alkstore_erase_job(id, n, suffix)
+  SELECT DISTINCT id, NEW.n, NEW.suffix
   FROM (
     SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
@@ -92,8 +92,9 @@ BEGIN
 END;
 
 -- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so the other records
--- go first. The key is deleted before the job, as in cancel.sql, and after the status record, which its trigger would keep.
-CREATE VIEW IF NOT EXISTS __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
+-- go first. So do the later jobs of its serial_key, newest first, or a worker could run one without its predecessor. The scan deletes
+-- their records when it reaches them.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_job(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
 WHEN (SELECT done FROM alkstore_deleted)
@@ -102,23 +103,31 @@ BEGIN
   INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
+  INSERT INTO __alkstore_erase_batch(id, n, suffix)
+  SELECT id, NEW.n, NEW.suffix FROM __alkstore_key INDEXED BY __alkstore_key_serial
+  WHERE id > NEW.id AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id)
+    AND queue = (SELECT queue FROM __alkstore_key WHERE id = NEW.id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix
+      AND queue NOT GLOB '__alkstore_*')
+  ORDER BY id DESC LIMIT NEW.n;
   INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
-  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
-  INSERT INTO __alkstore_count_deleted(records, n)
-  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
-  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
-  DELETE FROM __alkstore_status WHERE id = NEW.id;
-  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
-  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
 
--- Detaches the children of the parent `id`, and deletes its batch without a record. If there are too many for this step, it stops
--- the step, and the mark keeps the parent from starting.
-CREATE VIEW IF NOT EXISTS __alkstore_erase_batch(id, n) AS SELECT NULL, NULL WHERE 0;
+-- Deletes the job `id` and its batch, if any, without a record. If there are too many children to detach in this step, it stops the
+-- step, and the mark keeps the parent from starting. The key is deleted before the job, as in cancel.sql, and after the status record,
+-- which its trigger would keep.
+--
+-- `suffix` is given for a job that is ahead of the scan. If its parent will be erased too, a mark keeps that from starting meanwhile.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_batch(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_erase_batch_call INSTEAD OF INSERT ON __alkstore_erase_batch
-WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id) AND (SELECT done FROM alkstore_deleted)
+WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
+  INSERT INTO __alkstore_mark_batch(id)
+  SELECT id FROM (
+    SELECT id, queue, iif(id IN (SELECT id FROM __alkstore_notice),
+      json_extract(coalesce((SELECT payload FROM __alkstore_payload WHERE id = j.id), payload), '$.queue'), '') AS about
+    FROM __alkstore_job_2 j WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id AND NEW.suffix IS NOT NULL))
+  WHERE NEW.suffix IN (substr(queue, instr(queue, '/tenant=')), substr(about, instr(about, '/tenant='))) AND about NOT GLOB '__alkstore_*';
   INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, NEW.n);
   UPDATE __alkstore_deleted SET detached = detached + (
@@ -126,7 +135,14 @@ BEGIN
   UPDATE __alkstore_deleted SET done = detached < 20 * max(NEW.n, 100);
   INSERT INTO __alkstore_forget_child(id)
   SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100);
-  DELETE FROM __alkstore_batch WHERE id = NEW.id AND (SELECT done FROM alkstore_deleted);
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
+  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
 
 -- Deletes the rest, once all jobs are gone. Only the tenant's own limits, settings and pauses are counted.

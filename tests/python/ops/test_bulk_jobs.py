@@ -157,3 +157,20 @@ def test_run_now_changes_only_delayed_jobs(store, views, clock):
     assert (count, list(batches)) == (4, [3, 1])
     assert conditions(views) == {running: "processing", **dict.fromkeys([ready, *delayed], "ready")}
     assert queue.get_job(ready).run_at == due_at
+
+
+@pytest.mark.parametrize("way", ["filter", "router", "selection"])
+def test_no_serial_job_starts_between_the_commits_of_a_cancel(store, views, monkeypatch, way):
+    queue = store.queue("q")
+    job_ids = queue.enqueue_batch(range(7), serial_key="k")
+    queue.claim_one("w")
+    bound = preview(views, "cancel", JobFilter(), time_limit_s=60).bound
+    if way == "router":
+        monkeypatch.setattr(views, "is_router", True)
+    if way == "selection":
+        counts = bulk.cancel(store, views, [("q", job_id) for job_id in job_ids])
+    else:
+        counts = apply(store, views, "cancel", JobFilter(), bound)
+    for _ in counts:
+        assert queue.claim_one("w") is None
+    assert conditions(views) == {}

@@ -64,3 +64,35 @@ def test_a_growing_tree_is_cancelled_completely_and_no_parent_starts(pg_url: str
                 worker.result()
         tables = ("_job", "_keyed_job", "_child", "_batch", "_batch_tally")
         assert [table for table in tables if count(table)] == []
+
+
+# Makes a call wait for an advisory lock after each check for live children.
+WAIT_AFTER_CHECK = """
+    ALTER FUNCTION alkstore._has_live_child RENAME TO original;
+    CREATE FUNCTION alkstore._has_live_child(parent bigint, OUT result boolean)
+    LANGUAGE plpgsql AS $$
+    BEGIN
+      result := alkstore.original(parent);
+      PERFORM pg_advisory_xact_lock(1);
+    END $$"""
+
+
+def test_a_child_that_commits_just_before_the_parent_is_locked_is_cancelled(pg_url: str) -> None:
+    add = "SELECT alkstore.add_children('p', 1, 'c', ARRAY[alkstore.enqueue('c', '0')])"
+    step = "SELECT * FROM alkstore.cancel_batch('p', 1)"
+    with (
+        ThreadPoolExecutor(1) as pool,
+        psycopg.connect(pg_url) as operator,
+        operator.transaction(force_rollback=True),
+        psycopg.connect(pg_url) as producer,
+    ):
+        producer.execute(f"SELECT alkstore.enqueue('p', '1'); {add}")
+        producer.commit()
+        producer.execute(f"{add}; SELECT pg_advisory_xact_lock(1)")
+        operator.execute(WAIT_AFTER_CHECK)
+        is_waiting = f"SELECT FROM unnest(pg_blocking_pids({operator.info.backend_pid}))"
+        first = pool.submit(operator.execute, step)
+        until(lambda: producer.execute(is_waiting.encode()).rowcount)
+        producer.commit()
+        assert first.result().fetchone() == (1, False)
+        assert operator.execute(step).fetchone() == (2, True)

@@ -1,6 +1,6 @@
 -- Cancelling a batch. A call with n = 0 only marks the parent. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(35);
+SELECT plan(38);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -440,6 +440,47 @@ SELECT alkstore.add_children('p', 1, 'p', '{2}');
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '4|true');
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$);
 SELECT pg_temp.verdict('[cancel-batch] a job that became a parent before it became a child is cancelled with its children');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1]');
+SELECT alkstore.enqueue_batch('c', '[2, 3, 4, 5]', serial_key => 'k');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2, 3, 4, 5]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 1) $$, '2');
+SELECT alkstore.cancel_batch('p', 1, 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 1) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'c' ORDER BY 1 $$, '2', '3');
+SELECT pg_temp.verdict('[cancel-batch] the jobs of a serial_key are deleted newest first');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1, 2, 3]');
+SELECT alkstore.enqueue_batch('c', '[4, 5, 6, 7, 8, 9, 10]', serial_key => 'k');
+SELECT alkstore.add_children('p', 1, 'p', ARRAY[2]);
+SELECT alkstore.add_children('p', 2, 'c', ARRAY[4, 6, 9]);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[5, 7, 10]);
+SELECT alkstore.add_children('p', 3, 'c', ARRAY[8]);
+SELECT alkstore.cancel_batch('p', 3, 0);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 1) $$, '4');
+SELECT alkstore.cancel_batch('p', 1, 4);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 1) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'c' ORDER BY 1 $$, '4', '5', '8');
+SELECT alkstore.cancel_batch('p', 1, 9);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'p' ORDER BY 1 $$, '3');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 1) $$, '8');
+SELECT pg_temp.verdict('[cancel-batch] a serial_key keeps its order across nested batches, and the jobs of another batch stay');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1]');
+SELECT alkstore.enqueue_batch('c', '[2]');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT alkstore.cancel('c', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 1) $$, '1');
+SELECT pg_temp.advance(400);
+SELECT alkstore.enqueue('p', '3', priority => 9);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 1) $$, '3');
+SELECT alkstore.cancel_batch('p', 1, 0);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 1) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'p' ORDER BY 1 $$, '1', '3');
+SELECT pg_temp.verdict('[cancel-batch] a lapsed parent that a claim has passed over is not claimed after the mark');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -1,6 +1,6 @@
 -- Erasing the tenant a. With n below 100, a call reads 2,000 rows of each table.
 BEGIN;
-SELECT plan(12);
+SELECT plan(15);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -197,6 +197,44 @@ SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a', n => 1) 
 SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a', n => 1) $$, '1');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.batches $$, '0');
 SELECT pg_temp.verdict('[erase-tenant] the ended batch of a notice is deleted, even one row at a time');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q/tenant=a', '[1, 2, 3]', serial_key => 'k');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 1) $$, '1');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 1) $$);
+SELECT alkstore.enqueue_batch('q/tenant=a', '[4]', serial_key => 'k');
+SELECT alkstore.erase_tenant('a', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 1) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'q/tenant=a' ORDER BY 1 $$, '1', '2');
+SELECT alkstore.erase_tenant('a', 9);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'q/tenant=a' ORDER BY 1 $$);
+SELECT pg_temp.verdict('[erase-tenant] the jobs of a serial_key are deleted newest first');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q/tenant=a', '[1]', serial_key => 'k');
+SELECT alkstore.enqueue_batch('p/tenant=a', '[2]');
+SELECT alkstore.enqueue_batch('p', '[3]');
+SELECT alkstore.enqueue_batch('q/tenant=a', '[4, 5]', serial_key => 'k');
+SELECT alkstore.add_children('p/tenant=a', 2, 'q/tenant=a', ARRAY[4]);
+SELECT alkstore.add_children('p', 3, 'q/tenant=a', ARRAY[5]);
+SELECT alkstore.erase_tenant('a', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p/tenant=a', 'w', 1) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 1) $$, '3');
+SELECT pg_temp.verdict('[erase-tenant] only an erased parent is held back when its serial children go first');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('q/tenant=a', '[1]', serial_key => 'k');
+SELECT alkstore.set_dead_notice('p', 'alerts');
+SELECT alkstore.enqueue_batch('p/tenant=a', '[2]');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p/tenant=a', 'w', 1) $$, '2');
+SELECT alkstore.fail('p/tenant=a', 2, 1);
+SELECT alkstore.discard('p/tenant=a', 2);
+SELECT alkstore.enqueue_batch('q/tenant=a', '[4]', serial_key => 'k');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE queue = 'alerts' ORDER BY 1 $$, '3');
+SELECT alkstore.add_children('alerts', 3, 'q/tenant=a', ARRAY[4]);
+SELECT alkstore.erase_tenant('a', 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('alerts', 'w', 1) $$);
+SELECT pg_temp.verdict('[erase-tenant] an erased notice does not start when its serial child goes first');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -618,3 +618,65 @@ SELECT * FROM alkstore_cancelled;
 --> 4|1
 SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 --> (no rows)
+
+-- [cancel-batch] the jobs of a serial_key are deleted newest first
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1]');
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'c', value, 'k' FROM json_each('[2, 3, 4, 5]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 1, 'c', value FROM json_each('[2, 3, 4, 5]');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 2
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+SELECT job_id FROM alkstore_jobs WHERE queue = 'c' ORDER BY 1;
+--> 2
+--> 3
+
+-- [cancel-batch] a serial_key keeps its order across nested batches, and the jobs of another batch stay
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2, 3]');
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'c', value, 'k' FROM json_each('[4, 5, 6, 7, 8, 9, 10]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 1, 'p', value FROM json_each('[2]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 2, 'c', value FROM json_each('[4, 6, 9]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 1, 'c', value FROM json_each('[5, 7, 10]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 3, 'c', value FROM json_each('[8]');
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 3, 0);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 4
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 4);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+SELECT job_id FROM alkstore_jobs WHERE queue = 'c' ORDER BY 1;
+--> 4
+--> 5
+--> 8
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 9);
+SELECT job_id FROM alkstore_jobs WHERE queue = 'p' ORDER BY 1;
+--> 3
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 8
+
+-- [cancel-batch] a lapsed parent that a claim has passed over is not claimed after the mark
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1]');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[2]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 1, 'c', value FROM json_each('[2]');
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 1
+UPDATE test_clock SET now = now + 400;
+INSERT INTO alkstore_enqueue(queue, payload, priority) VALUES ('p', '3', 9);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 3
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+SELECT job_id FROM alkstore_jobs WHERE queue = 'p' ORDER BY 1;
+--> 1
+--> 3

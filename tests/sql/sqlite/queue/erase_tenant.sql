@@ -285,3 +285,56 @@ SELECT deleted FROM alkstore_deleted;
 --> 1
 SELECT count(*) FROM alkstore_batches;
 --> 0
+
+-- [erase-tenant] the jobs of a serial_key are deleted newest first
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[1, 2, 3]');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 1
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[4]');
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+SELECT job_id FROM alkstore_jobs WHERE queue = 'q/tenant=a' ORDER BY 1;
+--> 1
+--> 2
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 9);
+SELECT job_id FROM alkstore_jobs WHERE queue = 'q/tenant=a' ORDER BY 1;
+--> (no rows)
+
+-- [erase-tenant] only an erased parent is held back when its serial children go first
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[1]');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p/tenant=a', value FROM json_each('[2]');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[3]');
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[4, 5]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p/tenant=a', 2, 'q/tenant=a', value FROM json_each('[4]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'p', 3, 'q/tenant=a', value FROM json_each('[5]');
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p/tenant=a', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 3
+
+-- [erase-tenant] an erased notice does not start when its serial child goes first
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[1]');
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('p', 'alerts');
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p/tenant=a', value FROM json_each('[2]');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p/tenant=a', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p/tenant=a', 2, 1);
+INSERT INTO alkstore_discard(queue, job_id) VALUES ('p/tenant=a', 2);
+INSERT INTO alkstore_enqueue(queue, payload, serial_key) SELECT 'q/tenant=a', value, 'k' FROM json_each('[4]');
+SELECT job_id FROM alkstore_jobs WHERE queue = 'alerts' ORDER BY 1;
+--> 3
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'alerts', 3, 'q/tenant=a', value FROM json_each('[4]');
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('alerts', 'w', 1);
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
