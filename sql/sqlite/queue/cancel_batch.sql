@@ -81,7 +81,7 @@ BEGIN
   INSERT INTO __alkstore_walk_batch(root_id, n)
   SELECT NEW.id, NEW.n FROM (
     WITH RECURSIVE moves(remaining) AS (
-      SELECT 4 * min(NEW.n, 100000, 2 + 2 * max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
+      SELECT 4 * min(NEW.n, 100000, 1 + max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
       FROM __alkstore_batch WHERE id = NEW.id
       UNION ALL
       SELECT remaining - 1 FROM moves WHERE remaining > 1)
