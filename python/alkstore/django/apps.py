@@ -11,7 +11,7 @@ from django.db.models.signals import pre_migrate
 
 from . import store
 from .connections import overwrite
-from .database import alias, install
+from .database import alias
 
 
 class AlkstoreConfig(AppConfig):
@@ -23,10 +23,13 @@ class AlkstoreConfig(AppConfig):
         self._configured = {name: _location(name) for name in connections}
         pre_migrate.connect(self._install, sender=self)
 
-    def _install(self, using: str, **_: Any) -> None:
-        """Install or upgrade before the migrations run, because they may enqueue jobs."""
+    def _install(self, using: str, plan: object = None, **_: Any) -> None:
+        """Install or upgrade in time for the migrations, which may enqueue jobs."""
+        # Imported here, because only `migrate` needs Django's migration executor.
+        from .first_migrate import install_or_defer
+
         if self._holds_alkstore(using):
-            install(using)
+            install_or_defer(using, plan)
             if self._is_test_database(using):
                 _disconnect_before_drop(connections[using].creation)
 
