@@ -183,8 +183,9 @@ def test_a_users_trigger_and_view_can_name_alkstore(atomic: bool) -> None:
 FAILURES = {
     "ZeroDivisionError": "1 / 0",
     "KeyboardInterrupt": "raise KeyboardInterrupt",
-    "IntegrityError": "editor.execute('CREATE TABLE line (id PRIMARY KEY REFERENCES shop_order (id))'); "
-    "editor.execute('INSERT INTO line VALUES (9)')",
+    "IntegrityError": "sql = editor.execute; "
+    "sql('CREATE TABLE t (id PRIMARY KEY REFERENCES shop_order (id))'); "
+    "sql('INSERT INTO t VALUES (9)')",
 }
 
 
