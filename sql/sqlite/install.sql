@@ -158,6 +158,12 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/task_stats.sql
 .read sql/sqlite/ops/held_queues.sql
 .read sql/sqlite/ops/doctor/objects.sql
+.read sql/sqlite/ops/doctor/job_groups.sql
+.read sql/sqlite/ops/doctor/live_jobs.sql
+.read sql/sqlite/ops/doctor/dead_jobs.sql
+.read sql/sqlite/ops/doctor/history.sql
+.read sql/sqlite/ops/doctor/batches.sql
+.read sql/sqlite/ops/doctor/clients.sql
 .read sql/sqlite/ops/doctor/schedules.sql
 .read sql/sqlite/ops/doctor.sql
 

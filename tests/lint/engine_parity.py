@@ -48,7 +48,13 @@ POSTGRES_ONLY = {
     "queue/walk.sql": "SQLite has no dead rows",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",
 }
-SQLITE_ONLY = {"core/lost.sql": "on PostgreSQL core/installed.sql looks for lost tables"}
+SQLITE_ONLY = {
+    "core/lost.sql": "on PostgreSQL core/installed.sql looks for lost tables",
+    **{
+        f"ops/doctor/{part}.sql": "in ops/doctor.sql on PostgreSQL, where its size slows no rename"
+        for part in ("batches", "clients", "dead_jobs", "history", "job_groups", "live_jobs")
+    },
+}
 
 
 def check(

@@ -33,6 +33,8 @@ FROM json_each('{
     "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable",
     "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch",
     "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
+    "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_history",
+    "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs",
     "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
     "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
     "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",

@@ -1,0 +1,147 @@
+-- The findings about live jobs, for ../doctor.sql. They are in one view, so that they share one scan of the jobs, `work`.
+--
+-- - `marked_work` adds whether a limit holds the jobs, and whether a shared limit does.
+-- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
+--   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
+-- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
+-- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
+--
+-- `deadly job` and `long job` report only the worst job of each queue. Check-ins are optional, so a queue that has never had one may
+-- still have a worker, and its `no worker` is only a warning. `unswept` allows for a sweep once a minute.
+--
+-- Refer to `held`, and to the parts that read it, as rarely as possible: it is the largest expansion (see ../doctor.sql). For that
+-- reason, the values of a limit are read from its table.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_live_jobs(severity, finding, subject, since, detail, remedy) AS
+WITH
+work AS MATERIALIZED (SELECT * FROM __alkstore_doctor_job_groups),
+held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
+marked_work AS (
+  SELECT
+    *, queue IN (SELECT queue FROM held) AS is_held,
+    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
+  FROM work
+),
+command AS NOT MATERIALIZED (
+  SELECT queue, iif(
+    (SELECT substr(coalesce(j.payload, p.payload), 1, 1000) GLOB '{*"task":*'
+     FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p USING (id) WHERE j.id = w.job_id),
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
+    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
+  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
+),
+backlog AS (
+  SELECT
+    queue, base, since, jobs,
+    CASE
+      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN is_sharing THEN 'held by limit shared'
+      WHEN is_held THEN 'held by limit'
+      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
+        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
+      ELSE 'no worker'
+    END AS state
+  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+),
+flood AS (
+  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
+  FROM (
+    SELECT *,
+      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
+    FROM (
+      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      FROM backlog GROUP BY queue))
+),
+behind AS MATERIALIZED (
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
+  FROM (
+    SELECT
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
+    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
+  GROUP BY base, state
+)
+SELECT
+  CASE
+    WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+    WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
+    ELSE 'warning'
+  END,
+  finding, queue, since,
+  CASE finding
+    WHEN 'no worker' THEN 'without a worker'
+    WHEN 'paused' THEN 'waiting in a paused queue'
+    WHEN 'held by limit' THEN
+      iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+        || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+        || coalesce(rate || ' per ' || CASE per_s
+          WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+    ELSE 'behind'
+  END || ': '
+    || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
+      jobs || iif(jobs = 1, ' job is', ' jobs are'))
+    || ' ready to run',
+  CASE finding
+    WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+    WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+    WHEN 'falls behind' THEN
+      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+        || iif(has_tenants, '; ' || tenants_hint, '')
+    WHEN 'flooding tenant' THEN
+      'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+        || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '', tenants_hint || '; otherwise ')
+        || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+    WHEN 'held by limit' THEN
+      'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+        || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+        || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
+        || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+  END
+FROM (
+  SELECT
+    b.*, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s,
+    'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
+  FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
+    WHEN shared THEN '__alkstore_shared_' || b.queue
+    WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
+    ELSE base || '/tenant='
+  END) behind, __alkstore_clock
+WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
+UNION ALL
+SELECT
+  'warning', 'unswept', base, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '%sweep'
+FROM work, __alkstore_clock WHERE condition = 'expired'
+GROUP BY base HAVING min(since) < now - 60
+UNION ALL
+SELECT
+  'warning', 'lost workers', queue, min(since),
+  'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
+  iif(sum(unheld) = 0 OR sum(unshared) = 0,
+    iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
+      || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
+      || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
+    '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
+FROM (
+  SELECT
+    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
+    sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+  FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
+GROUP BY queue
+UNION ALL
+SELECT
+  severity, finding, queue, since, detail,
+  'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
+    || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
+    || job_id || ');'
+FROM (
+  SELECT
+    'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
+    'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
+      || worker_id || ')' AS detail
+  FROM work WHERE silent GROUP BY base
+  UNION ALL
+  SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
+  FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base);
