@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import argparse
 import re
+import sys
 from collections.abc import Iterable
 
 from ...engines.inspection import lost_tables, missing_objects
@@ -13,6 +14,7 @@ from ...ops.artifacts import migration_script
 from ...ops.connections import connect_views
 from ...ops.formatting import printable
 from ...ops.move import move
+from ...ops.publications import implicit_publications
 from ...store import run_installer
 from ...target import Target, is_postgres, path
 from ..arguments import (
@@ -121,6 +123,24 @@ def _install(options: argparse.Namespace) -> Iterable[str]:
         yield f"WARNING: the rows of these tables are lost: {lost_tables(inspection.lost)}"
     if inspection.version and inspection.needs_install and _predates_tenants(inspection.version):
         yield from _new_tenants(database, options.schema)
+    if is_postgres(database):
+        for warning in _publication_warnings(database, options.schema):
+            print(printable(f"alkstore: warning: {warning}"), file=sys.stderr)
+
+
+def _publication_warnings(database: Target, schema: str) -> list[str]:
+    try:
+        with connect_views(database, schema) as views:
+            names = implicit_publications(views, schema)
+    except Exception as error:  # the installation has been committed, so the command must not fail
+        return [f"cannot check for publications that include alkstore's tables: {error}"]
+    return [
+        f"publication {name!r} includes all tables of schema {schema!r}. A subscriber that lacks "
+        "one of them stops replicating your own tables too, as soon as alkstore writes to it. "
+        "Install this version of alkstore into the same schema on every subscriber or, before you "
+        "use alkstore, publish only your own tables."
+        for name in names
+    ]
 
 
 def _predates_tenants(version: str) -> bool:
