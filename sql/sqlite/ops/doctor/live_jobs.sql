@@ -17,7 +17,7 @@ work AS MATERIALIZED (SELECT * FROM __alkstore_doctor_job_groups),
 held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
 marked_work AS (
   SELECT
-    *, queue IN (SELECT queue FROM held) AS is_held,
+    queue, base, condition, worker_id, jobs, since, queue IN (SELECT queue FROM held) AS is_held,
     base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
   FROM work
 ),
