@@ -1,5 +1,6 @@
 """Handlers that are stopped or that grow. They report like those of `process_handlers`."""
 
+import asyncio
 import logging
 import os
 import subprocess
@@ -68,6 +69,30 @@ def run_long_query(job):
             connection.execute("SELECT pg_sleep(600)")
         finally:
             note("cleanups", connection.execute("SELECT 1").fetchone())
+
+
+def run_long_query_as_before_psycopg_3_3_6(job):
+    import psycopg
+
+    psycopg.connection._INTERRUPTED = KeyboardInterrupt
+    run_long_query(job)
+
+
+async def await_long_query(job):
+    import psycopg
+
+    note("pids", os.getpid())
+    connection = await psycopg.AsyncConnection.connect(job.payload["target"], autocommit=True)
+    async with connection:
+        try:
+            note("backends", connection.info.backend_pid)
+            await connection.execute("SELECT pg_sleep(600)")
+        finally:
+            note("cleanups", await (await connection.execute("SELECT 1")).fetchone())
+
+
+def run_long_query_on_own_loop(job):
+    asyncio.run(await_long_query(job))
 
 
 def swallow(job):

@@ -84,8 +84,17 @@ def test_handlers_clean_up_after_the_drain_and_lose_no_attempt(store, queue, cap
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_a_running_query_is_cancelled_and_its_connection_stays_usable(target, store, queue):
-    queue.enqueue({"do": "run_long_query", "target": target})
+@pytest.mark.parametrize(
+    "name",
+    [
+        "run_long_query",
+        "run_long_query_as_before_psycopg_3_3_6",
+        "await_long_query",
+        "run_long_query_on_own_loop",
+    ],
+)
+def test_a_running_query_is_cancelled_and_its_connection_stays_usable(target, store, queue, name):
+    queue.enqueue({"do": name, "target": target})
     sleeping = "SELECT 1 FROM pg_stat_activity WHERE pid = %s AND wait_event = 'PgSleep'"
     with (
         psycopg.connect(target, autocommit=True) as connection,

@@ -7,6 +7,7 @@ another job, so a late signal cannot reach one.
 from __future__ import annotations
 
 import os
+import sys
 import threading
 from collections.abc import Callable
 from mmap import mmap
@@ -81,4 +82,19 @@ class Interruptions:
                 return
             job._time_out(job._timeout or timeout_error(timeout_s or 0))
         self.raised = vars(job)["_interruption"] = JobInterrupted(reason)
+        _make_psycopg_cancel_its_query()
         raise self.raised
+
+
+def _make_psycopg_cancel_its_query() -> None:
+    """Add `JobInterrupted` to the exceptions for which psycopg cancels a running query.
+
+    Before 3.3.6 they do not include SystemExit, so the query would run on and could commit. This is
+    done at the last moment, because a handler may import psycopg itself.
+    """
+    for name in ("psycopg.connection", "psycopg.connection_async"):
+        module: Any = sys.modules.get(name)
+        caught = getattr(module, "_INTERRUPTED", None)
+        if caught and not issubclass(JobInterrupted, caught):
+            kinds = caught if isinstance(caught, tuple) else (caught,)
+            module._INTERRUPTED = (*kinds, JobInterrupted)
