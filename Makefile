@@ -190,12 +190,29 @@ test-newest-python:
 		$(MAKE) --no-print-directory venv PYTHON="$$program" VENV=$(NEWEST_VENV)
 	$(PYTEST:$(PY)=$(NEWEST_VENV)/bin/python) $(addprefix tests/python/,$(NEWEST_PYTHON_TESTS)) $(SKIP)
 
-# The lower bounds of pydantic and cronsim in pyproject.toml.
+# The tests that depend most on each runtime dependency.
+# Django, django-tasks and a2wsgi
+OLDEST_TESTS := $(patsubst %,django/test_%.py,django connection permissions results)
+# psycopg
+OLDEST_TESTS += $(patsubst %,engines/postgres/test_%.py,statements connection_defaults listener transactions frameworks) \
+	$(patsubst %,binding/test_%.py,async_cancellation async_transactions lost_connections) \
+	worker/test_stopping_children.py::test_a_running_query_is_cancelled_and_its_connection_stays_usable
+# Starlette, Jinja and uvicorn
+OLDEST_TESTS += $(patsubst %,web/test_%.py,pages actions security job_list dead_jobs reverse_proxy) cli/test_web.py
+# pydantic, typing-extensions and cronsim
+OLDEST_TESTS += $(patsubst %,tasks/test_%.py,arguments signatures declaring results) \
+	runner/test_calendars.py runner/test_cron_syntax.py
+# prometheus-client, sqlite-utils, watchfiles and rich
+OLDEST_TESTS += cli/test_metrics.py cli/test_sqlite_utils.py runner/command/test_reload.py \
+	documents/test_demo_progress.py
+OLDEST_VENV := build/venv-oldest
+
+# Uses the lower bounds in pyproject.toml. The cases named 3.12 install the newest Django.
+# Starlette's old test client uses a name that anyio has deprecated.
 test-oldest-libraries: venv
-	rm -rf build/oldest
-	$(PY) -m pip install --quiet --target build/oldest \
-		$$(grep -oE '(cronsim|pydantic)>=[0-9.]+' pyproject.toml | tr '>' = | sort -u)
-	PYTHONPATH=$(CURDIR)/build/oldest:$(CURDIR)/python $(PYTEST) tests/python/tasks tests/python/runner/test_calendars.py
+	$(PY) -m tests.harness.oldest_libraries $(OLDEST_VENV)
+	$(PYTEST:$(PY)=$(OLDEST_VENV)/bin/python) $(addprefix tests/python/,$(OLDEST_TESTS)) -k 'not 3.12' \
+		-W ignore::DeprecationWarning:starlette.testclient $(OPTIONS)
 
 # Windows Python under Wine. It needs micromamba, and 1 GB in build/wine.
 # With loadgroup, the four long tests that come first go to different processes.
