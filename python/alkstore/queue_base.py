@@ -201,7 +201,7 @@ class QueueBase(Generic[Tx]):
 
     @call_method
     def get_job(self, job_id: int, *, tx: Tx | None = None) -> Call[JobRecord | None]:
-        """Look up a live or dead job by its ID.
+        """Look up a live or dead job of this queue or its tenants by its ID.
 
         Returns:
             The job, or None if it was acked, cancelled or deleted, or was never in this queue.
@@ -212,6 +212,8 @@ class QueueBase(Generic[Tx]):
     @call_method
     def get_history(self, job_id: int, *, tx: Tx | None = None) -> Call[list[Attempt]]:
         """Return a job's attempts that have ended, oldest first. See `set_history()`.
+
+        The job can be in this queue or one of its tenants.
 
         Returns:
             The attempts, or an empty list if none was recorded or a sweep has deleted them.

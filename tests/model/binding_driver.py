@@ -175,7 +175,11 @@ class BindingDriver(Driver):
 
     def get_history(self, queue: str, id: int) -> list[Row]:
         attempts = self._by_stored_name(queue).get_history(id, tx=self._tx)
-        return [tuple(map(_unix_seconds, attempt)) for attempt in attempts]
+        return [
+            tuple(map(_unix_seconds, attempt))
+            for attempt in attempts
+            if _is_own(attempt.queue, queue)
+        ]
 
     def _by_stored_name(self, queue: str) -> Any:
         """Return the Queue or Outbox for a queue name as the database stores it."""
@@ -209,7 +213,13 @@ class BindingDriver(Driver):
         for position, q in enumerate(queues):
             if not q.startswith(OUTBOX):
                 due[position] = _unix_seconds(self._store.queue(q).next_due(tx=self._tx))
-        return jobs, [job_row(job, JOB_COLUMNS)] if job else [], stats, due
+        found = [job_row(job, JOB_COLUMNS)] if job and _is_own(job.queue, queue) else []
+        return jobs, found, stats, due
+
+
+def _is_own(found: str, queue: str) -> bool:
+    """False for a tenant's job, which the binding reads and the modelled SQL call does not."""
+    return not found.startswith(queue + "/tenant=")
 
 
 def _unix_seconds(value: Any) -> Any:

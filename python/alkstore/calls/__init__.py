@@ -191,7 +191,7 @@ class Calls(Protocol):
         """Return the parent's rows of child_jobs as (job_id, queue, outcome), in order of ID."""
 
     def get_batch(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
-        """Return a row of BATCH_COLUMNS, or None."""
+        """Return the parent's queue, which need not be `queue`, and BATCH_COLUMNS, or None."""
 
     def get_parent(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
         """Return (parent_queue, parent_id, state), or None."""

@@ -176,6 +176,11 @@ def tenant_prefix(queue: str) -> str:
     return queue + _TENANT_MARK
 
 
+def read_scope(queue: str | None) -> tuple[str | None, str | None]:
+    """Return what a read by ID covers: the queue, and the prefix of its tenants or None."""
+    return queue, tenant_prefix(queue) if queue and may_have_tenants(queue) else None
+
+
 def tenant_queue_name(queue: str, tenant: str | int | UUID) -> str:
     """Return the name of a tenant's queue, and check that the tenant fits into it."""
     prefix = tenant_prefix(queue)

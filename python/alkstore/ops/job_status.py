@@ -11,15 +11,14 @@ _COLUMNS = ("job_id", "queue", "state", "attempts", "created_at", "run_at", "end
 def find_status(views: Views, queue: str | None, job_id: int) -> Row | None:
     """Return the status of a job of a queue or its tenants, or of any queue.
 
-    None if the job is unknown or the role lacks the call. A router needs the job's exact queue.
+    None if the job is unknown or the role lacks the call.
     """
     if job_id >= 2**63 or not views.can_call("get_status"):
         return None
-    source = f"alkstore.status WHERE job_id = {job_id:d}"
+    sources = [f"alkstore.status WHERE job_id = {job_id:d}"]
     if views.is_postgres:
-        route = views.literal(queue) if views.is_router and queue else "NULL"
-        if views.is_router and route == "NULL":
-            return None
-        source = f"alkstore.get_status({route}, {job_id:d}) WHERE state <> 'unknown'"
-    _, rows = views._select(_COLUMNS, source)
-    return rows[0] if rows and is_in_queue(rows[0]["queue"], queue) else None
+        # Only the queue leads to a job that was enqueued before its shard joined the router.
+        routes = [views.literal(queue), "NULL"] if views.is_router and queue else ["NULL"]
+        sources = [f"alkstore.get_status({r}, {job_id:d}) WHERE state <> 'unknown'" for r in routes]
+    rows = (row for source in sources for row in views._select(_COLUMNS, source)[1])
+    return next((row for row in rows if is_in_queue(row["queue"], queue)), None)

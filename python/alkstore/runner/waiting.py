@@ -34,6 +34,7 @@ _LAST_READ_S = 0.25
 # Another thread takes over from one whose statement takes this long, as after a lost reply. The
 # number of threads is limited because each occupies a pooled connection.
 _HUNG_S, _MAX_THREADS = 2.0, 3
+_IDS_PER_SHARD = 10**14  # alkstore_front.id_range()
 
 
 def wait(
@@ -41,8 +42,9 @@ def wait(
 ) -> Status[Any]:
     """Return a job's status once it is succeeded, dead, cancelled or unknown.
 
-    A `queue` of None matches any queue, and a `timeout_s` of None never expires. Transient errors
-    are retried. Raises TimeoutError, whose cause is the error of the last read if that failed.
+    A `queue` includes its tenants, and None matches any queue. A `timeout_s` of None never expires.
+    Transient errors are retried. Raises TimeoutError, whose cause is the error of the last read if
+    that failed.
     """
     finished = threading.Event()
     waiter = _Waiter(queue, job_id, timeout_s, finished.set)
@@ -204,7 +206,8 @@ class _Poller:
             # An unreadable result or an unreachable shard must not fail the waits for other jobs.
             groups: dict[object, list[_Waiter]] = defaultdict(list)
             for each in waiters:
-                groups[each if not is_transient else each.queue if is_router else None].append(each)
+                route = (each.queue, each.job_id // _IDS_PER_SHARD) if is_router else None
+                groups[route if is_transient else each].append(each)
             if len(groups) > 1:
                 for group in groups.values():
                     self._read(group)

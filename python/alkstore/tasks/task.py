@@ -218,6 +218,8 @@ class Task(Producer, Generic[P, R, JobId]):
     def get_status(self, job_id: int) -> Status[Any]:
         """Return the state, progress, result and error of a job in the task's queue or tenant.
 
+        Like every read by ID, it covers all tenants unless `Task.using()` names one.
+
         With `keep_result`, the result is restored from the return annotation. If the queue has no
         history, the state of a job that has succeeded or was cancelled is `unknown`.
         """
@@ -297,7 +299,9 @@ class Task(Producer, Generic[P, R, JobId]):
         return await store.queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
 
     def get_progress(self, job_id: int) -> Progress:
-        """Count the children of the parent with this ID in the task's queue or tenant.
+        """Count the children of the parent with this ID, in any queue.
+
+        A task with a tenant finds only that tenant's parents.
 
         The counts outlive the parent if its queue has a history; see `App.history()`. Without a
         batch of this ID, all counts are 0 and `state` is None.

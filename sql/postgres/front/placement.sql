@@ -58,7 +58,7 @@ $$;
 CREATE OR REPLACE FUNCTION alkstore_front.queue_shard(queue text) RETURNS integer LANGUAGE plpgsql
 AS $$ BEGIN RETURN alkstore_front.checked_shard(alkstore_front.route(queue)); END $$;
 
--- get_status accepts a NULL queue.
+-- get_status, get_job, get_history and get_batch accept a NULL queue.
 CREATE OR REPLACE FUNCTION alkstore_front.job_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql
 AS $$
 BEGIN

@@ -85,10 +85,11 @@ SET enable_seqscan = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
-  WHERE h.queue = get_history.queue ORDER BY h.attempt
+  WHERE h.queue = coalesce(get_history.queue, h.queue) ORDER BY h.attempt
 $$;
 COMMENT ON FUNCTION alkstore.get_history(text, bigint) IS
-'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.
+'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`. A NULL
+`queue` matches any queue.
 
 Example:
   SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';

@@ -45,12 +45,21 @@ def test_the_exit_status_says_how_the_job_ended(command, queue):
     assert objects(command("get", "q", str(cancelled), "--json")[1])[0]["state"] == "cancelled"
 
 
-def test_only_a_router_needs_the_queue_and_the_tenant(command, store, queue):
-    job_id, is_router = succeed(queue.tenant("acme"), 1), store._engine.is_router
+def test_the_queue_and_the_tenant_are_optional(command, queue):
+    job_id = succeed(queue.tenant("acme"), 1)
     assert command("wait", "q", job_id, "--tenant", "acme")[0] == 0
-    assert command("wait", "q", job_id)[0] == (3 if is_router else 0)
-    assert command("wait", job_id)[0] == (2 if is_router else 0)
+    assert command("wait", "q", job_id)[0] == 0
+    assert command("wait", job_id)[0] == 0
+    assert command("wait", "q", job_id, "--tenant", "other")[0] == 3
     assert command("wait", "other", job_id)[0] == 3
+
+
+def test_get_finds_a_tenants_job_that_was_cancelled_while_waiting(command, queue):
+    acme = queue.tenant("acme")
+    acme.cancel(job_id := acme.enqueue(1))
+    for scope in (["q"], []):
+        assert objects(command("get", *scope, str(job_id), "--json")[1])[0]["state"] == "cancelled"
+    assert command("get", "q", str(job_id), "--tenant", "other")[0] == 3
 
 
 def test_an_application_can_enqueue_cancel_and_wait(capsys, roles, pg_url):

@@ -246,6 +246,17 @@ class Results(TestCase):
             assert outcome(result) == ("SUCCESSFUL", 1, [InvalidPayload])
             assert result.return_value is None
 
+    def test_a_read_covers_all_tenants_unless_it_names_one(self):
+        job_id = echo.using(tenant=7).after([echo.prepare(1)]).enqueue(2).id
+        other = echo.using(tenant=8)
+        assert (echo.get_job(job_id).id, other.get_job(job_id)) == (int(job_id), None)
+        assert [each.get_progress(job_id).remaining for each in (echo, other)] == [1, 0]
+        assert [each.get_status(job_id).state for each in (echo, other)] == ["waiting", "unknown"]
+        assert not echo.cancel(job_id)
+        run_tasks()
+        assert [each.wait(job_id, timeout_s=30).result for each in (echo, other)] == [2, None]
+        assert [len(each.get_history(job_id)) for each in (echo, other)] == [1, 0]
+
     def test_a_task_finds_only_its_own_jobs(self):
         result = echo.using(tenant=7).enqueue(1)
         run_tasks()

@@ -20,7 +20,7 @@ from starlette.testclient import TestClient
 import alkstore
 import alkstore.web
 from alkstore.consume import claimers
-from alkstore.runner import run
+from alkstore.runner import run, waiting
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.outage import outage
@@ -112,6 +112,39 @@ def test_an_app_and_the_tools_cover_every_shard(pg_url: str, shards: list[str]) 
     with TestClient(alkstore.web.app(pg_url), base_url="http://localhost") as client:
         assert client.get("/").is_success
         assert str(ids["v"] + 1) in client.get("/dead?queue=b").text
+
+
+@pytest.mark.parametrize("shard", [0, 1])
+def test_the_base_queue_reads_a_job_on_any_shard(
+    pg_url: str, shards: list[str], shard: int
+) -> None:
+    with alkstore.open(pg_url) as store, alkstore.open(shards[shard]) as direct:
+        base, own = store.queue("b"), direct.queue("b").tenant(TENANTS[shard])
+        base.set_history(600)
+        parent, *children = own.enqueue_batch(range(3))
+        own.add_children(parent, own.name, children)
+        assert own.claim_batch("w", 1)[0].ack()
+        assert base.get_progress(parent) == store.queue("a").get_progress(parent) == (1, 0, 0)
+        other = base.tenant(TENANTS[1 - shard])
+        assert other.get_progress(parent).state is None
+        with outage(shards[1 - shard]):
+            assert base.get_job(parent).queue == base.get_status(parent).queue == own.name
+            assert [each.outcome for each in base.get_history(children[0])] == ["done"]
+
+
+@either_shard
+def test_an_outage_does_not_fail_the_waits_for_another_shard(
+    pg_url: str, shards: list[str], down: int
+) -> None:
+    with alkstore.open(pg_url) as store:
+        queues = [*map(store.queue("b").tenant, TENANTS)]
+        ids = [queue.enqueue(1) for queue in queues]
+        assert queues[1 - down].claim_one("w").fail()
+        waiters = [waiting._Waiter("b", job_id, None, Mock()) for job_id in ids]
+        with outage(shards[down]):
+            waiting._Poller(store)._read(waiters)
+            assert queues[1 - down].get_status(ids[down]).state == "unknown"
+        assert (waiters[1 - down].outcome().state, waiters[down].is_over) == ("dead", False)
 
 
 @either_shard

@@ -42,8 +42,8 @@ def test_progress_belongs_to_a_tenant_and_outlives_the_parent(shop):
     job_id = acme.after(map(shop.part.prepare, [-1, 1, 2])).enqueue()
     assert counts(acme.get_progress(job_id)) == (3, 0, 0, 3, 0, "waiting")
     for other in (shop.finish, acme.using(tenant="other"), shop.part.using(tenant="acme")):
-        assert counts(other.get_progress(job_id)) == (0, 0, 0, 0, 0, None)
         assert other.cancel_batch(job_id) == 0
+    assert counts(acme.using(tenant="other").get_progress(job_id)) == (0, 0, 0, 0, 0, None)
     drain(shop.app)
     progress = pickle.loads(pickle.dumps(acme.get_progress(job_id)))
     assert counts(progress) == (0, 1, 0, 3, 2, "done")

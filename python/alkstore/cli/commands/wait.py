@@ -12,10 +12,9 @@ from ...calls.arguments import RawJson, unix_seconds
 from ...calls.status import Status
 from ...ops.formatting import decode_escapes, json_line, printable
 from ...ops.job_batches import BATCH_COUNTS
-from ...ops.views import Row, is_in_queue
+from ...ops.views import Row
 from ...runner.durations import duration
 from ...runner.waiting import wait
-from ...store import Store
 from ..arguments import (
     Subparsers,
     add_command,
@@ -26,7 +25,7 @@ from ..arguments import (
     open_store,
     selected_job,
 )
-from ..errors import JobCancelledError, JobDeadError, NotFoundError, UsageError, WaitTimeoutError
+from ..errors import JobCancelledError, JobDeadError, NotFoundError, WaitTimeoutError
 
 
 def register(commands: Subparsers) -> None:
@@ -56,10 +55,8 @@ def register(commands: Subparsers) -> None:
 def _wait(options: argparse.Namespace) -> Iterator[str]:
     queue, job_id = selected_job(options)
     with open_store(options) as store:
-        if queue is None and store._engine.is_router:
-            raise UsageError(f"a router needs the job's queue: run `alkstore wait QUEUE {job_id}`")
         try:
-            status = _wait_with_tenants(store, queue, job_id, options.timeout_s)
+            status = wait(store, queue, job_id, options.timeout_s)
         except TimeoutError as error:
             raise WaitTimeoutError(str(error)) from error
     row = _as_row(status)
@@ -80,18 +77,6 @@ def _wait(options: argparse.Namespace) -> Iterator[str]:
         yield printable(f"job {job_id} succeeded{reason}")
         if row["result"] is not None:
             yield printable(decode_escapes(row["result"]))
-
-
-def _wait_with_tenants(
-    store: Store, queue: str | None, job_id: int, timeout_s: float | None
-) -> Status[Any]:
-    """Wait for a job of the queue or of one of its tenants, which get_status does not include."""
-    status = wait(store, queue, job_id, timeout_s)
-    if status.state == "unknown" and queue is not None and not store._engine.is_router:
-        [found] = store._engine.execute(store._calls.get_statuses([(None, job_id)]))
-        if found.queue is not None and is_in_queue(found.queue, queue):
-            return wait(store, found.queue, job_id, timeout_s)
-    return status
 
 
 def _as_row(status: Status[Any]) -> Row:

@@ -1,6 +1,6 @@
 -- The status of one job. Where PostgreSQL returns the state unknown, SQLite returns no row.
 BEGIN;
-SELECT plan(15);
+SELECT plan(16);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -140,6 +140,20 @@ SELECT alkstore.enqueue('q', '0');
 SELECT pg_temp.expect($$ SELECT queue, state FROM alkstore.get_status(NULL, 1) $$, 'q/tenant=a|succeeded');
 SELECT pg_temp.expect($$ SELECT queue, state FROM alkstore.get_status(NULL, 2) $$, 'q|waiting');
 SELECT pg_temp.verdict('[get-status] a job can be found without its queue');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT alkstore.enqueue('q/tenant=a', '0');
+SELECT alkstore.enqueue('q/tenant=b', '0');
+SELECT alkstore.add_children('q/tenant=a', 1, 'q/tenant=b', '{2}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=b', 'w', 9) $$, '2');
+SELECT alkstore.ack('q/tenant=b', 2, 1);
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_job(NULL, 1) $$, 'q/tenant=a');
+SELECT pg_temp.expect($$ SELECT queue, succeeded FROM alkstore.get_batch(NULL, 1) $$, 'q/tenant=a|1');
+SELECT pg_temp.expect($$ SELECT queue, outcome FROM alkstore.get_history(NULL, 2) $$, 'q/tenant=b|done');
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_job('q', 1) $$);
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_history('q', 2) $$);
+SELECT pg_temp.verdict('[tenant] a NULL queue finds the job, batch and history of any tenant');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=a', '0');
