@@ -58,10 +58,11 @@ $$;
 CREATE OR REPLACE FUNCTION alkstore_front.queue_shard(queue text) RETURNS integer LANGUAGE plpgsql
 AS $$ BEGIN RETURN alkstore_front.checked_shard(alkstore_front.route(queue)); END $$;
 
--- get_status, get_job, get_history and get_batch accept a NULL queue.
+-- Any queue is NULL for get_status, and __alkstore_any for get_job, get_history and get_batch.
 CREATE OR REPLACE FUNCTION alkstore_front.job_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql
 AS $$
 BEGIN
+  queue := nullif(queue, '__alkstore_any');
   IF (queue IS NULL OR alkstore_front.is_everywhere(queue)) AND job_id / alkstore_front.id_range() = ANY (alkstore_front.shards()) THEN
     RETURN job_id / alkstore_front.id_range();
   END IF;

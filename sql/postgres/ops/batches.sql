@@ -49,11 +49,11 @@ SET enable_seqscan = off SET jit = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b
-  WHERE b.queue = coalesce(get_batch.queue, b.queue)
+  WHERE get_batch.queue IN (b.queue, '__alkstore_any')
 $$;
 COMMENT ON FUNCTION alkstore.get_batch(text, bigint) IS
-'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none. A NULL `queue` matches any
-queue.
+'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none.
+The reserved name `__alkstore_any` matches any queue.
 
 Example:
   SELECT state, succeeded, total FROM alkstore.get_batch(''emails'', 1);';

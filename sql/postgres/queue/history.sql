@@ -85,11 +85,11 @@ SET enable_seqscan = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
-  WHERE h.queue = coalesce(get_history.queue, h.queue) ORDER BY h.attempt
+  WHERE get_history.queue IN (h.queue, '__alkstore_any') ORDER BY h.attempt
 $$;
 COMMENT ON FUNCTION alkstore.get_history(text, bigint) IS
-'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`. A NULL
-`queue` matches any queue.
+'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.
+The reserved name `__alkstore_any` matches any queue.
 
 Example:
   SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';

@@ -34,7 +34,7 @@ SELECT is(
   pg_temp.lines($$
     SELECT left(name, 3), (SELECT count(*) FROM alkstore.get_job(name, 3))
     FROM unnest(ARRAY[NULL, '', repeat('x', 256), '__alkstore_q', 'q']) name $$),
-  '{NULL|1,|0,xxx|0,__a|0,q|1}', '[get-job] an invalid queue name returns no row and raises no error, and NULL matches any queue');
+  '{NULL|0,|0,xxx|0,__a|0,q|1}', '[get-job] an invalid queue name returns no row and raises no error');
 
 SELECT is(
   ARRAY[

@@ -148,12 +148,14 @@ SELECT alkstore.enqueue('q/tenant=b', '0');
 SELECT alkstore.add_children('q/tenant=a', 1, 'q/tenant=b', '{2}');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=b', 'w', 9) $$, '2');
 SELECT alkstore.ack('q/tenant=b', 2, 1);
-SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_job(NULL, 1) $$, 'q/tenant=a');
-SELECT pg_temp.expect($$ SELECT queue, succeeded FROM alkstore.get_batch(NULL, 1) $$, 'q/tenant=a|1');
-SELECT pg_temp.expect($$ SELECT queue, outcome FROM alkstore.get_history(NULL, 2) $$, 'q/tenant=b|done');
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_job('__alkstore_any', 1) $$, 'q/tenant=a');
+SELECT pg_temp.expect($$ SELECT queue, succeeded FROM alkstore.get_batch('__alkstore_any', 1) $$, 'q/tenant=a|1');
+SELECT pg_temp.expect($$ SELECT queue, outcome FROM alkstore.get_history('__alkstore_any', 2) $$, 'q/tenant=b|done');
 SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_job('q', 1) $$);
 SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_history('q', 2) $$);
-SELECT pg_temp.verdict('[tenant] a NULL queue finds the job, batch and history of any tenant');
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_batch(NULL, 1) $$);
+SELECT pg_temp.expect($$ SELECT queue FROM alkstore.get_history(NULL, 2) $$);
+SELECT pg_temp.verdict('[tenant] the name __alkstore_any finds the job, batch and history of any tenant');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q/tenant=a', '0');
