@@ -29,7 +29,7 @@ TASKS = {
 }
 
 SQLITE = {
-    "ENGINE": "django.db.backends.sqlite3",
+    "ENGINE": "alkstore.django.sqlite3",  # Django's SQLite backend, with reused connections
     "NAME": os.environ.get("SHOP_DB", Path(__file__).with_name("shop.db")),
     "OPTIONS": {"transaction_mode": "IMMEDIATE"},
 }

@@ -81,6 +81,22 @@ def _check_database(*, has_backend: bool) -> Iterator[checks.CheckMessage]:
                 "Add 'transaction_mode': 'IMMEDIATE' to the database's OPTIONS.",
                 id="alkstore.W004",
             )
+        yield from _check_reuse(connection)
+
+
+def _check_reuse(connection: Any) -> Iterator[checks.CheckMessage]:
+    from .sqlite3.base import DatabaseWrapper
+
+    if connection.settings_dict["CONN_MAX_AGE"] == 0 and not isinstance(
+        connection, DatabaseWrapper
+    ):
+        # Not a warning: these settings are correct, and must pass `check --fail-level WARNING`.
+        yield checks.Info(
+            f"DATABASES[{connection.alias!r}] opens a connection for each request, which is slow "
+            "because SQLite parses alkstore's schema every time.",
+            "Set its ENGINE to 'alkstore.django.sqlite3'. Under WSGI, CONN_MAX_AGE also works.",
+            id="alkstore.I015",
+        )
 
 
 def _check_options(backend: Any) -> Iterator[checks.CheckMessage]:

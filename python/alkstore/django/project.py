@@ -21,6 +21,7 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
+from ..engines.adapters import SQLITE
 from ..job import JobHandle, is_async
 from ..runner.attempts import call_timeout_s
 from ..runner.dead_jobs import hook_function, is_notice
@@ -48,6 +49,7 @@ from .lifespans import project_lifespan
 from .loops import to_sync
 from .producer import name_of
 from .signals import has_finished_receivers
+from .sqlite3.pool import close_idle, reuse_connections
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
 from .unfinished import (
     SIGNAL_QUEUE,
@@ -87,6 +89,7 @@ class Loader:
         with naming_grants(target, "alkstore", periodic_tasks(), limits, queue_settings()):
             opened = self._cleanup.enter_context(open(database))
         application = _describe(opened, self._options.queues)
+        self._cleanup.callback(close_idle)
         self._cleanup.callback(wait_for_reports)
         if self._options.processes:
             application = application._replace(route=partial(route, report=report_killed))
@@ -191,8 +194,20 @@ async def _run_beside_loop(run: Callable[[JobHandle[Any]], None], job: JobHandle
 
 
 def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+    if not job._is_in_test:  # otherwise the thread and its connections are the caller's
+        _reuse_sqlite_connections()
     with fresh_connections():
         execute(job, call)
+
+
+def _reuse_sqlite_connections() -> None:
+    """Keep the connections to alkstore's file that Django would close after every task."""
+    own = connections[alias()]
+    if own.vendor == SQLITE:
+        for name, database in connections.settings.items():
+            is_same = str(database["NAME"]) == str(own.settings_dict["NAME"])
+            if is_same and database["CONN_MAX_AGE"] == 0 and connections[name].vendor == SQLITE:
+                reuse_connections(connections[name])
 
 
 async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:

@@ -4,6 +4,7 @@ from datetime import timedelta
 from unittest.mock import patch
 
 from django.db import connection
+from django.db.utils import ConnectionHandler
 from django.test import SimpleTestCase, override_settings
 
 from alkstore.django.checks import check_settings
@@ -90,3 +91,17 @@ class Checks(SimpleTestCase):
     def test_deferred_transactions_on_sqlite_are_a_warning(self):
         with patch.dict(connection.settings_dict, NAME="shop.db", OPTIONS={}):
             assert found() == (["W004"] if connection.vendor == "sqlite" else [])
+
+    def test_reusing_sqlite_connections_is_recommended(self):
+        standard = {"ENGINE": "django.db.backends.sqlite3", "NAME": "shop.db"}
+        standard["OPTIONS"] = {"transaction_mode": "IMMEDIATE"}
+        for changes, expected in [
+            ({}, ["I015"]),
+            ({"ENGINE": "alkstore.django.sqlite3"}, []),
+            ({"CONN_MAX_AGE": 600}, []),
+            ({"CONN_MAX_AGE": None}, []),
+            ({"NAME": ":memory:"}, []),
+        ]:
+            databases = ConnectionHandler({"default": standard | changes})
+            with patch("alkstore.django.checks.connections", databases):
+                assert found() == expected, changes

@@ -1,0 +1,17 @@
+"""The module that Django loads for `"ENGINE": "alkstore.django.sqlite3"`."""
+
+from __future__ import annotations
+
+from typing import Any
+
+from django.db.backends.sqlite3 import base
+
+from .pool import reuse_connections
+
+
+class DatabaseWrapper(base.DatabaseWrapper):
+    """Django's SQLite backend, except that a request passes its connection on to a later one."""
+
+    def __init__(self, *args: Any, **kwargs: Any) -> None:
+        super().__init__(*args, **kwargs)
+        reuse_connections(self)
