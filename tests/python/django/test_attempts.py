@@ -45,7 +45,7 @@ def run(
     alkstore.open(url or "app.db").close()
     options = conninfo_to_dict(url) if url else {"transaction_mode": "IMMEDIATE"}
     database = {
-        "ENGINE": f"django.db.backends.{'postgresql' if url else 'sqlite3'}",
+        "ENGINE": "django.db.backends.postgresql" if url else "alkstore.django.sqlite3",
         "NAME": options.pop("dbname", "app.db"),
         "OPTIONS": options,
     }

@@ -16,7 +16,7 @@ from collections.abc import Callable
 from contextlib import suppress
 from functools import cache, partial
 from threading import RLock
-from typing import Any
+from typing import Any, cast
 from urllib.parse import urlsplit
 from weakref import WeakSet
 
@@ -161,7 +161,7 @@ def _get_driver(wrapper: Any, open_new: Callable[..., Any], conn_params: dict[st
         return driver
     factory = conn_params.get("factory", wrapper.Database.Connection)
     if file and isinstance(factory, type) and issubclass(factory, sqlite3.Connection):
-        conn_params = {**conn_params, "factory": _driver_class(factory)}
+        conn_params = {**conn_params, "factory": _driver_class(cast(Any, factory))}
     opened = open_new(conn_params)
     if isinstance(opened, _Driver):
         opened._alias, opened._origin = wrapper.alias, origin
