@@ -14,7 +14,7 @@ from bench.programs.command_marks import count_task
 def database(url: str) -> dict[str, object]:
     if "://" not in url:
         options = {"transaction_mode": "IMMEDIATE"}
-        return {"ENGINE": "django.db.backends.sqlite3", "NAME": url, "OPTIONS": options}
+        return {"ENGINE": "alkstore.django.sqlite3", "NAME": url, "OPTIONS": options}
     parameters = conninfo_to_dict(url)
     name = parameters.pop("dbname")
     return {"ENGINE": "django.db.backends.postgresql", "NAME": name, "OPTIONS": parameters}

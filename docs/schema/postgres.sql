@@ -746,6 +746,33 @@ BEGIN
   RETURN alkstore._end_keyed(_cancel.queue, _cancel.job_id, NULL, NULL);
 END $$;
 
+CREATE FUNCTION alkstore._cancel_serial(root bigint, n bigint, width bigint, INOUT next_id bigint, OUT cancelled bigint) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  edge bigint := (
+    SELECT c.job_id FROM alkstore._child c WHERE c.job_id > root AND c.job_id <= next_id ORDER BY c.job_id DESC OFFSET width LIMIT 1);
+  batch record;
+  ids bigint[] := '{}'::bigint[];
+  kept bigint[] := '{}'::bigint[];
+BEGIN
+  FOR batch IN
+    SELECT c.parent_id, array_agg(c.job_id) AS ids
+    FROM (SELECT o.job_id, o.parent_id, o.outcome FROM alkstore._child o WHERE o.job_id > coalesce(edge, root) AND o.job_id <= next_id OFFSET 0) c
+    WHERE c.outcome = 'live' AND (SELECT j.serial_key FROM alkstore._job j WHERE j.id = c.job_id) IS NOT NULL
+    GROUP BY c.parent_id
+  LOOP
+    CONTINUE WHEN NOT alkstore._is_within_batch(batch.parent_id, root);
+    ids := ids || batch.ids;
+    IF NOT alkstore._mark_batch(batch.parent_id, true) THEN
+      kept := kept || batch.ids;
+    END IF;
+  END LOOP;
+  kept := kept || alkstore._keep_predecessors(ids, kept);
+  cancelled := alkstore._cancel_unlocked(ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(kept)), n, false);
+  next_id := coalesce((SELECT max(j.id) FROM alkstore._job j WHERE j.id = ANY (ids)), edge);
+END $$;
+
 CREATE FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
@@ -762,6 +789,7 @@ BEGIN
   FROM (
     SELECT j.id, coalesce(j.unique_key, j.serial_key) IS NOT NULL AS has_key FROM alkstore._job j
     WHERE j.id = ANY (job_ids) AND (parents OR j.gated IS NULL)
+    ORDER BY j.id DESC
     LIMIT n
     FOR UPDATE SKIP LOCKED) l;
   IF ids IS NULL THEN
@@ -770,6 +798,7 @@ BEGIN
   blocked := alkstore._lock_tracked(ids, true);
   IF keyed IS NOT NULL THEN
     blocked := blocked || alkstore._lock_keyed(keyed);
+    blocked := blocked || alkstore._keep_predecessors(job_ids, blocked || ARRAY(SELECT unnest(job_ids) EXCEPT SELECT unnest(ids)));
   END IF;
   ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(blocked));
   FOR jobs IN
@@ -1591,7 +1620,14 @@ BEGIN
   -- The spare candidates take the place of locked jobs.
   ids := ARRAY(
     SELECT c.job_id FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT job_budget + 100);
-  IF ids <> '{}' THEN
+  IF ids <> '{}' AND job_budget > 0 THEN
+    IF is_blocked OR (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = parent) IS NOT NULL THEN
+      PERFORM FROM alkstore._job j WHERE j.id = ANY (ids) AND j.serial_key IS NOT NULL;
+      IF FOUND THEN
+        done := NULL;
+        RETURN;
+      END IF;
+    END IF;
     job_budget := job_budget - alkstore._cancel_unlocked(ids, job_budget, false);
   END IF;
   IF is_blocked THEN
@@ -1861,6 +1897,45 @@ BEGIN
   RETURN (cardinality(live) + cardinality(dead))::bigint;
 END $$;
 
+CREATE FUNCTION alkstore._erase_serial(suffix text, job_ids bigint[], n bigint) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  line record;
+  batch record;
+  ids bigint[] := '{}'::bigint[];
+  locked bigint[];
+  kept bigint[];
+BEGIN
+  FOR line IN SELECT DISTINCT j.queue, j.serial_key FROM alkstore._job j WHERE j.id = ANY (job_ids) LOOP
+    -- With an equality on `turn`, the planner could read the primary key backward instead of _keyed_job_line.
+    ids := ids || ARRAY(
+      SELECT l.job_id FROM generate_series(0, 2) t (turn), LATERAL (
+        SELECT k.job_id FROM alkstore._keyed_job k
+        WHERE k.queue = line.queue AND k.serial_key = line.serial_key AND k.turn BETWEEN t.turn AND t.turn
+        ORDER BY k.turn DESC, k.job_id DESC
+        LIMIT n - cardinality(ids)) l
+      ORDER BY l.job_id DESC
+      LIMIT n - cardinality(ids));
+    EXIT WHEN cardinality(ids) = n;
+  END LOOP;
+  locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) FOR UPDATE SKIP LOCKED);
+  kept := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(locked)) || alkstore._lock_tracked(locked, true) || alkstore._lock_keyed(locked);
+  -- A parent that will be erased must not start because its children went first.
+  FOR batch IN
+    SELECT c.parent_id, array_agg(c.job_id) AS ids
+    FROM (SELECT o.job_id, o.parent_id FROM alkstore._child o WHERE o.job_id = ANY (locked) OFFSET 0) c
+    GROUP BY c.parent_id
+  LOOP
+    PERFORM FROM alkstore._job j WHERE j.id = batch.parent_id;
+    CONTINUE WHEN NOT FOUND OR NOT EXISTS (SELECT FROM alkstore._find_erasable(suffix, batch.parent_id - 1, batch.parent_id, 1));
+    IF NOT alkstore._mark_batch(batch.parent_id, true) THEN
+      kept := kept || batch.ids;
+    END IF;
+  END LOOP;
+  RETURN alkstore._erase_jobs(ids, '{}', kept || alkstore._keep_predecessors(ids, kept), n, 0);
+END $$;
+
 CREATE FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean) RETURNS record
     LANGUAGE plpgsql
     SET enable_seqscan TO 'on'
@@ -1921,6 +1996,7 @@ DECLARE
   statuses bigint[];
   locked bigint[];
   kept bigint[];
+  serial_ids bigint[];
   history record;
 BEGIN
   deleted := 0::bigint;
@@ -1932,6 +2008,10 @@ BEGIN
   IF ids IS NULL THEN
     RETURN;
   END IF;
+  serial_ids := ARRAY(
+    SELECT k.job_id FROM (SELECT o.job_id, o.queue, o.serial_key FROM alkstore._keyed_job o WHERE o.job_id = ANY (live) OFFSET 0) k
+    WHERE k.serial_key IS NOT NULL AND alkstore._is_of_tenant(k.queue, suffix));
+  live := ARRAY(SELECT unnest(live) EXCEPT SELECT unnest(serial_ids));
   locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (live) FOR UPDATE SKIP LOCKED);
   kept := ARRAY(SELECT unnest(live) EXCEPT SELECT unnest(locked)) || alkstore._lock_tracked(locked, true) || alkstore._lock_keyed(locked);
   locked := ARRAY(SELECT d.id FROM alkstore._dead_job d WHERE d.id = ANY (dead) FOR UPDATE SKIP LOCKED);
@@ -1954,6 +2034,9 @@ BEGIN
   IF history.locked = history.total AND deleted = cardinality(statuses || batches) THEN
     deleted := deleted + alkstore._delete_attempts(history.job_ids, history.attempts, n - deleted);
     deleted := deleted + alkstore._erase_jobs(live, dead, kept, n - deleted, width);
+    IF serial_ids <> '{}' AND deleted < n THEN
+      deleted := deleted + alkstore._erase_serial(suffix, serial_ids, n - deleted);
+    END IF;
   END IF;
   remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);
 END $$;
@@ -2252,6 +2335,34 @@ CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
   SELECT coalesce(
     pg_sequence_last_value(sequence) < nullif(current_setting('alkstore._checked_' || sequence::oid::text, true), '')::bigint, true)
 $$;
+
+CREATE FUNCTION alkstore._is_within_batch(parent bigint, root bigint) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  ancestor bigint := parent;
+BEGIN
+  FOR depth IN 0..32 LOOP
+    IF ancestor IS NULL OR ancestor <= root THEN
+      RETURN ancestor IS NOT DISTINCT FROM root;
+    END IF;
+    ancestor := (SELECT b.parent_id FROM alkstore._batch b WHERE b.job_id = ancestor);
+  END LOOP;
+  RETURN (SELECT b.marked_at FROM alkstore._batch b WHERE b.job_id = parent) IS NOT NULL;
+END $$;
+
+CREATE FUNCTION alkstore._keep_predecessors(job_ids bigint[], kept bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT l.job_id
+    FROM (
+      SELECT k.job_id, bool_or(k.job_id IN (SELECT unnest(kept))) OVER (PARTITION BY k.queue, k.serial_key ORDER BY k.job_id DESC) AS stays
+      FROM (SELECT o.job_id, o.queue, o.serial_key FROM alkstore._keyed_job o WHERE o.job_id = ANY (job_ids) OFFSET 0) k
+      WHERE k.serial_key IS NOT NULL) l
+    WHERE l.stays);
+END $$;
 
 CREATE FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) RETURNS record
     LANGUAGE plpgsql STABLE
@@ -4650,6 +4761,8 @@ DECLARE
   moves bigint;
   row_budget bigint;
   emptied record;
+  searched record;
+  has_searched boolean := false;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   n := coalesce(alkstore._check_option('n', n, 0), 1000);
@@ -4687,6 +4800,15 @@ BEGIN
   row_budget := 50 * greatest(n, 1000);
   WHILE moves > 0 LOOP
     moves := moves - 1;
+    IF phase = 'serial' THEN  -- `passed` holds the position of the search
+      EXIT WHEN has_searched;
+      has_searched := true;
+      searched := alkstore._cancel_serial(root, n - cancelled, 10 * greatest(n, 100), passed);
+      cancelled := cancelled + searched.cancelled;
+      passed := searched.next_id;
+      EXIT WHEN passed IS NOT NULL;
+      phase := 'deleting';
+    END IF;
     -- A pass starts at the root. It starts again if another call has deleted, revived or locked a batch on the path.
     IF here IS NULL OR here < root OR here > root AND NOT alkstore._mark_batch(here, false) THEN
       here := root;
@@ -4713,7 +4835,11 @@ BEGIN
       emptied := alkstore._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
       cancelled := n - emptied.job_budget;
       row_budget := emptied.row_budget;
-      IF NOT emptied.done THEN
+      IF emptied.done IS NULL THEN
+        phase := 'serial';
+        passed := 9223372036854775807;
+        CONTINUE;
+      ELSIF NOT emptied.done THEN
         EXIT WHEN cancelled = n OR row_budget = 0;
         blocked := next_id;
       ELSIF here = root THEN
@@ -5578,10 +5704,12 @@ CREATE FUNCTION alkstore.get_batch(queue text, job_id bigint) RETURNS SETOF alks
     SET jit TO 'off'
     AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
-  SELECT * FROM (SELECT * FROM alkstore.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b WHERE b.queue = get_batch.queue
+  SELECT * FROM (SELECT * FROM alkstore.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b
+  WHERE get_batch.queue IN (b.queue, '__alkstore_any')
 $$;
 
 COMMENT ON FUNCTION alkstore.get_batch(queue text, job_id bigint) IS 'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none.
+The reserved name `__alkstore_any` matches any queue.
 
 Example:
   SELECT state, succeeded, total FROM alkstore.get_batch(''emails'', 1);';
@@ -5655,10 +5783,11 @@ CREATE FUNCTION alkstore.get_history(queue text, job_id bigint) RETURNS SETOF al
     AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
-  WHERE h.queue = get_history.queue ORDER BY h.attempt
+  WHERE get_history.queue IN (h.queue, '__alkstore_any') ORDER BY h.attempt
 $$;
 
 COMMENT ON FUNCTION alkstore.get_history(queue text, job_id bigint) IS 'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.
+The reserved name `__alkstore_any` matches any queue.
 
 Example:
   SELECT attempt, outcome, error FROM alkstore.get_history(''emails'', 1);';
@@ -5825,11 +5954,12 @@ CREATE FUNCTION alkstore.get_job(queue text, job_id bigint) RETURNS SETOF alksto
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     AS $$
-  SELECT * FROM alkstore.jobs j WHERE j.job_id = get_job.job_id AND j.queue = get_job.queue
+  SELECT * FROM alkstore.jobs j WHERE j.job_id = get_job.job_id AND get_job.queue IN (j.queue, '__alkstore_any')
 $$;
 
 COMMENT ON FUNCTION alkstore.get_job(queue text, job_id bigint) IS 'Returns the job `job_id` of `queue`, live or dead, with the columns of the `jobs` view. Returns no row if the job was
 acked, cancelled or deleted, or was never in that queue.
+The reserved name `__alkstore_any` matches any queue.
 
 Example:
   SELECT state, attempts, last_error FROM alkstore.get_job(''emails'', 1);';
@@ -8085,7 +8215,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_with_capacity","claim_with_key_prefetch","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_serial","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_with_capacity","claim_with_key_prefetch","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -10514,6 +10644,8 @@ REVOKE ALL ON FUNCTION alkstore._bury_exhausted(job_ids bigint[], moment timesta
 
 REVOKE ALL ON FUNCTION alkstore._cancel(queue text, job_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._cancel_serial(root bigint, n bigint, width bigint, INOUT next_id bigint, OUT cancelled bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, parents boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cancel_unstarted(queue text, job_ids bigint[], state alkstore._schedule_state) FROM PUBLIC;
@@ -10588,6 +10720,8 @@ REVOKE ALL ON FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s
 
 REVOKE ALL ON FUNCTION alkstore._erase_jobs(live bigint[], dead bigint[], kept bigint[], n bigint, width bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._erase_serial(suffix text, job_ids bigint[], n bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._erase_window(suffix text, passed bigint, last_id bigint, n bigint, width bigint, OUT deleted bigint, OUT remaining bigint) FROM PUBLIC;
@@ -10625,6 +10759,10 @@ REVOKE ALL ON FUNCTION alkstore._is_of_tenant(queue text, suffix text) FROM PUBL
 REVOKE ALL ON FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._is_within_batch(parent bigint, root bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._keep_predecessors(job_ids bigint[], kept bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) FROM PUBLIC;
 

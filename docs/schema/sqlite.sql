@@ -1757,6 +1757,8 @@ BEGIN
   INSERT INTO __alkstore_batch_move(action, root_id, at_id, next_id)
   SELECT
     CASE
+      WHEN w.pass = 3 THEN 'search'
+      WHEN w.at_id <> NEW.root_id AND (SELECT serial_key FROM __alkstore_key WHERE id = w.next_id) IS NOT NULL THEN 'pause'
       WHEN w.next_id IS NOT NULL THEN iif(EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = w.next_id), 'enter', 'cancel')
       WHEN w.pass = 1 THEN 'leave'
       WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = w.at_id) THEN 'unmark'
@@ -1765,11 +1767,11 @@ BEGIN
     END,
     NEW.root_id, w.at_id, w.next_id
   FROM (
-    SELECT r.pass, r.at_id, coalesce(
+    SELECT r.pass, r.at_id, iif(r.pass = 3, (SELECT max(id) FROM __alkstore_child WHERE id > r.id AND id < r.after_id), coalesce(
       (SELECT id FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = r.at_id AND id > r.after_id ORDER BY id LIMIT 1),
       iif(r.pass = 1, NULL, (
-        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id LIMIT 1))
-    ) AS next_id
+        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id DESC LIMIT 1))
+    )) AS next_id
     FROM __alkstore_batch r WHERE r.id = NEW.root_id LIMIT 1 OFFSET 0) w;
 END;
 
@@ -1781,8 +1783,20 @@ BEGIN
   UPDATE __alkstore_batch SET at_id = NEW.next_id, after_id = 0 WHERE id = NEW.root_id;
 END;
 
-CREATE TRIGGER __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'cancel'
+CREATE TRIGGER __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move
+WHEN NEW.action IN ('cancel', 'pause', 'search')
 BEGIN
+  UPDATE __alkstore_batch
+  SET pass = iif(NEW.next_id IS NULL, 2, 3), after_id = iif(NEW.action = 'pause', 9223372036854775807, coalesce(NEW.next_id, 0))
+  WHERE id = NEW.root_id AND NEW.action <> 'cancel';
+  SELECT RAISE(IGNORE) WHERE NEW.action = 'pause' OR NEW.action = 'search' AND NOT EXISTS (
+    WITH RECURSIVE up(parent, id, depth) AS (
+      SELECT parent_id, parent_id, 0 FROM __alkstore_child
+      WHERE id = NEW.next_id AND outcome IS NULL AND (SELECT serial_key FROM __alkstore_key WHERE id = NEW.next_id) IS NOT NULL
+      UNION ALL
+      SELECT parent, (SELECT parent_id FROM __alkstore_batch WHERE id = up.id), depth + 1 FROM up WHERE id > NEW.root_id AND depth < 33)
+    SELECT 1 FROM up WHERE id = NEW.root_id OR depth = 33 AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = parent) IS NOT NULL);
+  INSERT INTO __alkstore_mark_batch(id) SELECT parent_id FROM __alkstore_child WHERE id = NEW.next_id AND NEW.action = 'search';
   INSERT INTO __alkstore_cancel(id) VALUES (NEW.next_id);
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;
@@ -3516,8 +3530,8 @@ BEGIN
   INSERT INTO __alkstore_erase_setting(kind, name, n)
   SELECT 'schedule', name, NEW.n FROM __alkstore_schedule_2 WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix
   LIMIT iif(NEW.passed = -9223372036854775807 OR NEW.edge IS NULL, NEW.n, 0);
-  INSERT INTO __alkstore_erase_job(id, n)
-  SELECT DISTINCT id, NEW.n
+  INSERT INTO __alkstore_erase_job(id, n, suffix)
+  SELECT DISTINCT id, NEW.n, NEW.suffix
   FROM (
     SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
@@ -3543,7 +3557,7 @@ BEGIN
   INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
 END;
 
-CREATE VIEW __alkstore_erase_job(id, n) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_erase_job(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
 WHEN (SELECT done FROM alkstore_deleted)
@@ -3552,21 +3566,26 @@ BEGIN
   INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
+  INSERT INTO __alkstore_erase_batch(id, n, suffix)
+  SELECT id, NEW.n, NEW.suffix FROM __alkstore_key INDEXED BY __alkstore_key_serial
+  WHERE id > NEW.id AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id)
+    AND queue = (SELECT queue FROM __alkstore_key WHERE id = NEW.id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix
+      AND queue NOT GLOB '__alkstore_*')
+  ORDER BY id DESC LIMIT NEW.n;
   INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
-  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
-  INSERT INTO __alkstore_count_deleted(records, n)
-  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
-  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
-  DELETE FROM __alkstore_status WHERE id = NEW.id;
-  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
-  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
 
-CREATE VIEW __alkstore_erase_batch(id, n) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_erase_batch(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_erase_batch_call INSTEAD OF INSERT ON __alkstore_erase_batch
-WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id) AND (SELECT done FROM alkstore_deleted)
+WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
+  INSERT INTO __alkstore_mark_batch(id)
+  SELECT id FROM (
+    SELECT id, queue, iif(id IN (SELECT id FROM __alkstore_notice),
+      json_extract(coalesce((SELECT payload FROM __alkstore_payload WHERE id = j.id), payload), '$.queue'), '') AS about
+    FROM __alkstore_job_2 j WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id AND NEW.suffix IS NOT NULL))
+  WHERE NEW.suffix IN (substr(queue, instr(queue, '/tenant=')), substr(about, instr(about, '/tenant='))) AND about NOT GLOB '__alkstore_*';
   INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, NEW.n);
   UPDATE __alkstore_deleted SET detached = detached + (
@@ -3574,7 +3593,14 @@ BEGIN
   UPDATE __alkstore_deleted SET done = detached < 20 * max(NEW.n, 100);
   INSERT INTO __alkstore_forget_child(id)
   SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100);
-  DELETE FROM __alkstore_batch WHERE id = NEW.id AND (SELECT done FROM alkstore_deleted);
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
+  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
 
 CREATE VIEW __alkstore_erase_settings(suffix, n) AS SELECT NULL, NULL WHERE 0;
@@ -4143,6 +4169,8 @@ FROM json_each('{
     "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable",
     "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch",
     "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
+    "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_history",
+    "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs",
     "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
     "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
     "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
@@ -4236,6 +4264,276 @@ WHERE (kind.key, name.value) NOT IN (
   -- Rails' schema.rb can recreate this index without its DESC. Every claim would then sort the whole queue.
   WHERE s.name <> '__alkstore_job_2_ready' OR instr(upper(s.sql), ' DESC'));
 
+CREATE VIEW __alkstore_doctor_job_groups AS
+SELECT
+  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+  min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
+  iif(lapsed AND retry_error IS NULL AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
+FROM (
+  SELECT
+    queue, worker_id, id AS job_id, claimed_at, claim_expires_at, expires_at, retry_error, lapsed, attempts - released AS claims,
+    CASE
+      WHEN expires_at < now THEN 'expired'
+      WHEN ready = 2 THEN 'waiting'
+      WHEN claim_expires_at >= now THEN 'processing'
+      ELSE 'lapsed'
+    END AS condition
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NOT NULL
+  LIMIT -1)
+GROUP BY queue, condition, worker_id, silent
+UNION ALL
+SELECT
+  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+FROM (
+  SELECT
+    queue, id, iif(expires_at < now, expires_at, max(run_at, created_at)) AS since,
+    CASE
+      WHEN expires_at < now THEN 'expired'
+      WHEN ready = 2 THEN 'waiting'
+      WHEN run_at <= now OR due_at <= now THEN 'ready'
+      ELSE 'delayed'
+    END AS condition
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NULL
+  LIMIT -1)
+GROUP BY queue, condition;
+
+CREATE VIEW __alkstore_doctor_live_jobs(severity, finding, subject, since, detail, remedy) AS
+WITH
+work AS MATERIALIZED (SELECT * FROM __alkstore_doctor_job_groups),
+held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
+marked_work AS (
+  SELECT
+    queue, base, condition, worker_id, jobs, since, queue IN (SELECT queue FROM held) AS is_held,
+    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
+  FROM work
+),
+command AS NOT MATERIALIZED (
+  SELECT queue, iif(
+    (SELECT substr(coalesce(j.payload, p.payload), 1, 1000) GLOB '{*"task":*'
+     FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p USING (id) WHERE j.id = w.job_id),
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
+    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
+  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
+),
+backlog AS (
+  SELECT
+    queue, base, since, jobs,
+    CASE
+      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN is_sharing THEN 'held by limit shared'
+      WHEN is_held THEN 'held by limit'
+      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
+        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
+      ELSE 'no worker'
+    END AS state
+  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+),
+flood AS (
+  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
+  FROM (
+    SELECT *,
+      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
+    FROM (
+      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      FROM backlog GROUP BY queue))
+),
+behind AS MATERIALIZED (
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
+  FROM (
+    SELECT
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
+    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
+  GROUP BY base, state
+)
+SELECT
+  CASE
+    WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+    WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
+    ELSE 'warning'
+  END,
+  finding, queue, since,
+  CASE finding
+    WHEN 'no worker' THEN 'without a worker'
+    WHEN 'paused' THEN 'waiting in a paused queue'
+    WHEN 'held by limit' THEN
+      iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+        || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+        || coalesce(rate || ' per ' || CASE per_s
+          WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+    ELSE 'behind'
+  END || ': '
+    || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
+      jobs || iif(jobs = 1, ' job is', ' jobs are'))
+    || ' ready to run',
+  CASE finding
+    WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+    WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+    WHEN 'falls behind' THEN
+      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+        || iif(has_tenants, '; ' || tenants_hint, '')
+    WHEN 'flooding tenant' THEN
+      'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+        || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '', tenants_hint || '; otherwise ')
+        || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+    WHEN 'held by limit' THEN
+      'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+        || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+        || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
+        || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+  END
+FROM (
+  SELECT
+    b.*, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s,
+    'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
+  FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
+    WHEN shared THEN '__alkstore_shared_' || b.queue
+    WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
+    ELSE base || '/tenant='
+  END) behind, __alkstore_clock
+WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
+UNION ALL
+SELECT
+  'warning', 'unswept', base, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '%sweep'
+FROM work, __alkstore_clock WHERE condition = 'expired'
+GROUP BY base HAVING min(since) < now - 60
+UNION ALL
+SELECT
+  'warning', 'lost workers', queue, min(since),
+  'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
+  iif(sum(unheld) = 0 OR sum(unshared) = 0,
+    iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
+      || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
+      || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
+    '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
+FROM (
+  SELECT
+    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
+    sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+  FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
+GROUP BY queue
+UNION ALL
+SELECT
+  severity, finding, queue, since, detail,
+  'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
+    || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
+    || job_id || ');'
+FROM (
+  SELECT
+    'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
+    'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
+      || worker_id || ')' AS detail
+  FROM work WHERE silent GROUP BY base
+  UNION ALL
+  SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
+  FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base);
+
+CREATE VIEW __alkstore_doctor_dead_jobs(severity, finding, subject, since, detail, remedy) AS
+WITH
+errors AS (
+  SELECT
+    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
+),
+dead AS MATERIALIZED (
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  FROM errors
+  GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
+)
+SELECT
+  'warning', 'dead letters', queue, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
+    || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
+  'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
+    || 'FROM alkstore_dead_job_details WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete them): '
+    || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;'
+FROM dead WHERE NOT is_over GROUP BY queue
+UNION ALL
+SELECT
+  'notice', 'unpruned', queue, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '%sweep'
+FROM dead WHERE is_over GROUP BY queue;
+
+CREATE VIEW __alkstore_doctor_history(severity, finding, subject, since, detail, remedy) AS
+WITH
+recorded(queue) AS (
+  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  UNION ALL
+  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
+  FROM recorded r WHERE r.queue IS NOT NULL
+),
+ended(queue) AS (
+  SELECT min(queue) FROM __alkstore_ended_batch
+  UNION ALL
+  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
+),
+kept(queue) AS (
+  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
+  UNION ALL
+  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
+  FROM kept r WHERE r.queue IS NOT NULL
+)
+SELECT
+  'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
+  '%sweep  -- then sweep the queue regularly'
+FROM (
+  SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+  FROM (
+    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+    FROM recorded r
+    UNION ALL
+    SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
+    UNION ALL
+    SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
+    FROM kept r)
+  GROUP BY 1), __alkstore_clock
+WHERE since < now - 600;
+
+CREATE VIEW __alkstore_doctor_batches(severity, finding, subject, since, detail, remedy) AS
+SELECT
+  'notice', 'long batch', queue, created_at,
+  'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
+    || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
+  'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
+    || ' AND c.outcome IS NULL LIMIT 100;'
+FROM (
+  SELECT p.queue, min(p.id) AS id, p.created_at, c.children, c.child_id
+  FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
+  CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
+  WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
+  GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
+UNION ALL
+SELECT
+  'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' is only partly cancelled',
+  'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
+    || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
+FROM (
+  SELECT queue, min(id) AS id, cancelled_at FROM __alkstore_batch WHERE cancelled_at < (SELECT now FROM __alkstore_clock) - 60
+  GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1));
+
+CREATE VIEW __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
+SELECT
+  'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
+  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
+FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
+UNION ALL
+SELECT
+  'notice', 'idle consumer', stream, min(since),
+  'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
+  'SELECT *' || idle
+    || '  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer' || idle
+FROM (
+  SELECT
+    stream, consumer, lag, max(saved_at, oldest_unread_at) AS since,
+    ' FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;' AS idle
+  FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
+WHERE since < now - 3600 GROUP BY stream;
+
 CREATE VIEW __alkstore_doctor_schedules(severity, finding, subject, since, detail, remedy) AS
 WITH found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
@@ -4292,113 +4590,6 @@ WHERE position <= 20;
 
 CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
-work AS MATERIALIZED (
-  SELECT
-    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
-    min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
-    CASE
-      WHEN claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END AND retry_error IS NULL
-        AND (SELECT j.lapsed FROM __alkstore_job_2 j WHERE j.id = job_id)
-      THEN claims
-    END AS silent
-  FROM (
-    SELECT
-      queue, condition, worker_id, job_id, claimed_at, claim_expires_at, expires_at, retry_error, attempts - released AS claims
-    FROM alkstore_jobs WHERE worker_id IS NOT NULL AND state <> 'dead'
-    LIMIT -1)  -- prevents flattening, which would compute the condition again for each use
-  GROUP BY queue, condition, worker_id, silent
-  UNION ALL
-  SELECT
-    queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
-  FROM (
-    SELECT
-      j.queue, j.id, iif(j.expires_at < c.now, j.expires_at, max(j.run_at, j.created_at)) AS since,  -- run_at can be in the past
-      CASE  -- as in alkstore_jobs
-        WHEN j.expires_at < c.now THEN 'expired'
-        WHEN j.ready = 2 THEN 'waiting'
-        WHEN j.run_at <= c.now OR j.due_at <= c.now THEN 'ready'
-        ELSE 'delayed'
-      END AS condition
-    FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j WHERE j.worker_id IS NULL
-    LIMIT -1)
-  GROUP BY queue, condition
-),
-held AS MATERIALIZED (SELECT * FROM __alkstore_held_queues),
-marked_work AS (
-  SELECT
-    *, queue IN (SELECT queue FROM held) AS is_held,
-    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
-  FROM work
-),
-command AS NOT MATERIALIZED (
-  SELECT queue, iif(
-    (SELECT substr(j.payload, 1, 1000) GLOB '{*"task":*' FROM alkstore_jobs j WHERE j.job_id = w.job_id),
-    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
-    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
-  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
-),
-backlog AS (
-  SELECT
-    queue, base, since, jobs,
-    CASE
-      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
-      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
-      WHEN is_sharing THEN 'held by limit shared'
-      WHEN is_held THEN 'held by limit'
-      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
-        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
-      ELSE 'no worker'
-    END AS state
-  FROM marked_work WHERE condition IN ('ready', 'lapsed')
-),
-flood AS (
-  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
-  FROM (
-    SELECT *,
-      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
-        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
-    FROM (
-      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
-      FROM backlog GROUP BY queue))
-),
-behind AS MATERIALIZED (
-  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
-    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
-  FROM (
-    SELECT
-      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
-      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
-    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
-  GROUP BY base, state
-),
-errors AS (
-  SELECT
-    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
-    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
-  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
-),
-dead AS MATERIALIZED (
-  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
-  FROM errors
-  GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
-),
-recorded(queue) AS (
-  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-  UNION ALL
-  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
-  FROM recorded r WHERE r.queue IS NOT NULL
-),
-ended(queue) AS (
-  SELECT min(queue) FROM __alkstore_ended_batch
-  UNION ALL
-  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
-),
-kept(queue) AS (
-  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
-  UNION ALL
-  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
-  FROM kept r WHERE r.queue IS NOT NULL
-),
 found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
@@ -4408,165 +4599,22 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL
   SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
-  UNION ALL
-  SELECT
-    CASE
-      WHEN finding IN ('held by limit', 'paused') THEN 'notice'
-      -- Check-ins are optional, so a queue that has never had one may still have a worker. That is only a warning.
-      WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
-      ELSE 'warning'
-    END,
-    finding, queue, since,
-    CASE finding
-      WHEN 'no worker' THEN 'without a worker'
-      WHEN 'paused' THEN 'waiting in a paused queue'
-      WHEN 'held by limit' THEN
-        iif(shared, 'held by its shared limit of ', 'held by its limit of ')
-          || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
-          || coalesce(rate || ' per ' || CASE per_s
-            WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
-      ELSE 'behind'
-    END || ': '
-      || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
-        jobs || iif(jobs = 1, ' job is', ' jobs are'))
-      || ' ready to run',
-    CASE finding
-      WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
-      WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
-      WHEN 'falls behind' THEN
-        'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
-          || iif(has_tenants, '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants', '')
-      WHEN 'flooding tenant' THEN
-        'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
-          || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '',
-            'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ')
-          || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
-      WHEN 'held by limit' THEN
-        'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
-          || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
-          || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
-          || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
-    END
-  FROM behind LEFT JOIN held USING (queue, shared), __alkstore_clock
-  WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
-  UNION ALL
-  SELECT
-    severity, finding, queue, NULL, detail,
-    'INSERT INTO alkstore_sweep_expired'
-      || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
-  FROM (
-    SELECT 'warning' AS severity, 'unswept' AS finding, base AS queue,
-      sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue' AS detail
-    FROM work, __alkstore_clock WHERE condition = 'expired'
-    GROUP BY base HAVING min(since) < now - 60  -- allows for a sweep once a minute
-    UNION ALL
-    SELECT 'notice', 'unpruned', queue, sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period'
-    FROM dead WHERE is_over GROUP BY queue)
-  UNION ALL
-  SELECT
-    'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
-    'INSERT INTO alkstore_sweep_expired'
-      || iif(queue GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')
-      || '  -- then sweep the queue regularly'
-  FROM (
-    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
-    FROM (
-      SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
-      FROM recorded r
-      UNION ALL
-      SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
-      UNION ALL
-      SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
-      FROM kept r)
-    GROUP BY 1), __alkstore_clock
-  WHERE since < now - 600
-  UNION ALL
-  SELECT
-    'notice', 'long batch', queue, created_at,
-    'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
-      || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
-    'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
-      || ' AND c.outcome IS NULL LIMIT 100;'
-  FROM (
-    SELECT p.queue, min(p.id) AS id, p.created_at, c.children, c.child_id
-    FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
-    CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
-    WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
-    GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
-  UNION ALL
-  SELECT
-    'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' is only partly cancelled',
-    'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
-      || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
-  FROM (
-    SELECT queue, min(id) AS id, cancelled_at FROM __alkstore_batch WHERE cancelled_at < (SELECT now FROM __alkstore_clock) - 60
-    GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1))
-  UNION ALL
-  SELECT
-    'warning', 'dead letters', queue, NULL,
-    sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
-      || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
-    'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
-      || 'FROM alkstore_dead_job_details WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete them): '
-      || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;'
-  FROM dead WHERE NOT is_over GROUP BY queue
-  UNION ALL
-  SELECT
-    'warning', 'lost workers', queue, min(since),
-    'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
-    iif(sum(unheld) = 0 OR sum(unshared) = 0,
-      iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
-        || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
-        || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
-      '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
-  FROM (
-    SELECT
-      base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
-      sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
-    FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
-  GROUP BY queue
-  UNION ALL
-  -- These two checks report only the worst job of each queue.
-  SELECT
-    severity, finding, queue, since, detail,
-    'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
-      || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
-      || job_id || ');'
-  FROM (
-    SELECT
-      'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
-      'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
-        || worker_id || ')' AS detail
-    FROM work WHERE silent GROUP BY base
-    UNION ALL
-    SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
-    FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base)
-  UNION ALL
-  SELECT * FROM __alkstore_doctor_schedules
-  UNION ALL
-  SELECT
-    'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
-    'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
-  FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
-  UNION ALL
-  SELECT
-    'notice', 'idle consumer', stream, min(since),
-    'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
-    'SELECT * FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
-      || '  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer'
-      || ' FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;'
-  FROM (
-    SELECT stream, consumer, lag, max(saved_at, oldest_unread_at) AS since
-    FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
-  WHERE since < now - 3600 GROUP BY stream
+  UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_history
+  UNION ALL SELECT * FROM __alkstore_doctor_batches
+  UNION ALL SELECT * FROM __alkstore_doctor_schedules
+  UNION ALL SELECT * FROM __alkstore_doctor_clients
 ),
 marked AS MATERIALIZED (
-  SELECT *, iif(
-    finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
-    instr(subject, '/tenant='), 0) AS tenant_at
+  SELECT
+    severity, finding, subject, since, detail,
+    replace(remedy, '%sweep', 'INSERT INTO alkstore_sweep_expired'
+      || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
+    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
+      instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
--- This is a union, because an expression would lose the column's declared type, which comes from the last part.
 shown AS (
   SELECT *, CAST(iif(tenant_at, substr(subject, 1, tenant_at - 1), subject) AS TEXT) AS shown_subject FROM marked
   UNION ALL
@@ -4581,10 +4629,8 @@ SELECT
     WHEN ago < 172800 THEN (ago / 3600) || ' hours '
     ELSE (ago / 86400) || ' days '
   END || detail || iif(tenant_at, ' (tenant ' || substr(subject, tenant_at + 8) || ')', ''),
-  -- Only one replacement is made, because the name may itself contain %command or %quoted.
   CASE WHEN instr(remedy, '%command') THEN
     replace(remedy, '%command',
-      -- A name that starts with a hyphen goes after --, or it would be read as an option.
       iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- ', '')
       || CASE
         WHEN needs_escapes THEN (
@@ -4594,7 +4640,6 @@ SELECT
             SELECT done || '\x' || substr(rest, 1, 2), substr(rest, 3) FROM escape_bytes WHERE rest <> '')
           SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
         WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
-        -- The characters are quote, backslash, quote, quote. Django's RunSQL would misread a literal backslash before a quote.
         ELSE '''' || replace(name, '''', char(39, 92, 39, 39)) || ''''
       END
       || iif(name GLOB '-*', '', iif(name = subject, '', ' --outbox') || ' --exec …'))

@@ -61,4 +61,4 @@ def _disconnect_before_drop(creation: Any) -> None:
 
 
 def _location(using: str) -> list[object]:
-    return [connections.settings[using][key] for key in ("ENGINE", "HOST", "PORT", "NAME")]
+    return [connections.settings[using][key] for key in ("HOST", "PORT", "NAME")]
