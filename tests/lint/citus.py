@@ -29,6 +29,10 @@ from tests.lint.postgres import SCHEMA, Statement, parse, plpgsql_tree, queries,
 MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
 MOVED |= {"_batch", "_batch_tally", "_ended_batch", "_status"}
 
+# The parser has no catalog. Add a built-in function here if pg_proc.provolatile is 'i' for it.
+IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "to_timestamp", "width_bucket"}
+IMMUTABLE_BUILTINS |= {"date_part"}  # not for timestamptz, but heartbeat.sql uses that form
+
 
 @dataclass
 class Function:
@@ -169,9 +173,11 @@ def grant_problems(statements: list[Statement], views: Mapping[str, Statement]) 
 
 
 def query_trees(node: Any, text: str) -> Iterator[Any]:
-    """Yield the parse tree of each query in a view or function."""
+    """Yield the parse tree of each query in a view, function or DO block."""
     if isinstance(node, ast.ViewStmt):
         yield node.query
+    elif isinstance(node, ast.DoStmt):
+        yield from map(parse_sql, queries(text))
     elif isinstance(node, ast.CreateFunctionStmt):
         plpgsql = options(node)["language"].sval == "plpgsql"
         for query in queries(text) if plpgsql else [options(node)["as"][0].sval]:
@@ -250,6 +256,10 @@ def query_problems(
             isinstance(value.indirection[-1], ast.A_Indices) for value in values
         ):
             yield "a column is set to an array element, which crashes Citus; wrap it in coalesce"
+    for change in find_nodes(tree, ast.UpdateStmt, ast.DeleteStmt):
+        if change.relation.relname in MOVED:
+            for name in sorted(builtins_on_node(change, sources) - IMMUTABLE_BUILTINS):
+                yield f"{name}, which is not in IMMUTABLE_BUILTINS, is called for each changed job"
     for change in changes(tree):
         for name, _ in calls(change):
             if name in functions and not functions[name].immutable:
@@ -262,6 +272,18 @@ def query_problems(
                 and any(dot and source in sources for source, dot, _ in columns)
             ):
                 yield "an interval and a column are added in a data-modifying statement"
+
+
+def builtins_on_node(change: Any, sources: set[str]) -> set[str]:
+    """The built-in functions that the coordinator cannot evaluate before it sends a statement."""
+    conditionals = find_nodes(change, ast.CaseExpr, ast.CoalesceExpr)
+    found = [call for term in conditionals for call in find_nodes(term, ast.FuncCall)]
+    found += [
+        call
+        for call in find_nodes(change, ast.FuncCall)
+        if any(path(c).partition(".")[0] in sources for c in find_nodes(call, ast.ColumnRef))
+    ]
+    return {call.funcname[-1].sval for call in found if call.funcname[0].sval != SCHEMA}
 
 
 def has_local_lateral_call(tree: Any, views: Mapping[str, Statement]) -> bool:

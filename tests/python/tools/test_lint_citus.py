@@ -217,3 +217,25 @@ def test_a_column_must_not_be_set_to_a_bare_array_element() -> None:
     [complaint] = complaints("UPDATE alkstore._job j SET priority = ids[j.id];")
     assert "crashes Citus" in complaint
     assert complaints("UPDATE alkstore._job j SET priority = coalesce(ids[j.id], 0);") == []
+
+
+@pytest.mark.parametrize(
+    ("statement", "is_rejected"),
+    [
+        ("UPDATE alkstore._job j SET id = 1 WHERE pg_column_size(j.id) > 1", True),
+        (
+            "DELETE FROM alkstore._job j WHERE CASE WHEN j.id > 1 THEN pg_column_size(1) > 1 END",
+            True,
+        ),
+        ("UPDATE alkstore._job j SET id = coalesce(j.id, pg_column_size(1))", True),
+        ("UPDATE alkstore._job j SET id = pg_column_size(1)", False),
+        ("UPDATE alkstore._lock l SET id = pg_column_size(l.id)", False),
+        ("PERFORM FROM alkstore._job j WHERE pg_column_size(j.id) > 1", False),
+    ],
+)
+def test_an_upgrade_step_may_not_call_a_stable_function_for_each_changed_job(
+    statement: str, is_rejected: bool
+) -> None:
+    problem = "pg_column_size, which is not in IMMUTABLE_BUILTINS, is called for each changed job"
+    found = citus.check({"step.sql": f"DO $$ BEGIN {statement}; END $$;"})
+    assert found == [f"step.sql:1: {problem}"] * is_rejected
