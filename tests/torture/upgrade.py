@@ -23,6 +23,7 @@ from typing import Any, NamedTuple
 
 import alkstore
 from alkstore.target import is_postgres
+from tests.harness.features import use_every_feature
 from tests.harness.releases import ROOT, releases, unpacked
 from tests.harness.server import Server
 from tests.model.drivers import JOB_COLUMNS, Postgres, Sqlite
@@ -95,7 +96,7 @@ print(json.dumps([enqueued, acked, refused, errors, calls]))
 class Outcome(NamedTuple):
     """The result of one upgrade. Every field after `acked` must be zero or empty."""
 
-    kept: int  # Untouched rows that stayed the same.
+    kept: int  # Rows of FILL_SCRIPT that stayed the same.
     acked: int
     changed: int
     lost: int
@@ -144,13 +145,19 @@ def untouched_rows(url: str) -> set[tuple[Any, ...]]:
 def upgrade(url: str, release: str, jobs: int, processes: int) -> tuple[Outcome, float]:
     """Run the scenario. Return its outcome and the seconds of the slowest call during install."""
     old_package = unpacked(release)
-    for command in (["-m", "alkstore", "install", url], ["-c", FILL_SCRIPT, url, str(jobs)]):
+
+    def run(*command: str) -> None:
         subprocess.run(
             [sys.executable, *command],
             env=environment_for(old_package),
             check=True,
             capture_output=True,
         )
+
+    run("-m", "alkstore", "install", url)
+    use_every_feature(url)
+    of_features = untouched_rows(url)
+    run("-c", FILL_SCRIPT, url, str(jobs))
     before = untouched_rows(url)
     with ExitStack() as stack:
         old = [WorkerProcess(old_package, url, stack) for _ in range(processes)]
@@ -169,7 +176,7 @@ def upgrade(url: str, release: str, jobs: int, processes: int) -> tuple[Outcome,
         left = [job.id for job in store.queue("work").claim_batch("last", len(enqueued))]
     after = untouched_rows(url)
     outcome = Outcome(
-        kept=len(before & after),
+        kept=len(before & after - of_features),
         acked=len(acked),
         changed=len(before ^ after),
         lost=len({*enqueued} - {*acked, *left}),

@@ -10,6 +10,7 @@ import psycopg
 
 import alkstore
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.harness.releases import ROOT
 from tests.harness.server import Server
 from tests.python.helpers.citus import CITUS
@@ -38,7 +39,10 @@ class Cluster:
 
     @contextmanager
     def installed(self, version=None):
-        """Install a release or else this version, move the jobs, and call each grant function."""
+        """Install a release or else this version, move the jobs, and call each grant function.
+
+        A release is also filled with data, for an upgrade.
+        """
         # Before 0.5.0, only a superuser could install on Citus.
         owner = self.url if version == "0.4.1" else self.login("owner")
         site = Site(self, f"{self.prefix}_{next(_numbers)}", owner)
@@ -57,6 +61,8 @@ class Cluster:
                 skipped = {"viewer", "application"} if is_old else {"viewer"}
                 for kind in sorted(set(KINDS) - skipped):
                     connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
+            if version:
+                use_every_feature(owner, site.schema)
             yield site
         finally:
             self.admin.execute(f"DROP SCHEMA IF EXISTS {site.schema} CASCADE")

@@ -8,6 +8,7 @@ import pytest
 
 import alkstore
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.catalog import snapshot
 
 
@@ -117,6 +118,7 @@ class MigrationToolTests(ProjectFixtures):
         target, plain = project.target, new_database()
         for database in (target, plain):
             execute(database, releases.installer("0.4.1", project.engine))
+        use_every_feature(target)
         execute(plain, alkstore.installer(project.engine))
         enqueue(target, '{"to": 1}')
         enqueue(target, '{"to": 2}')

@@ -2,6 +2,8 @@
 
 from collections.abc import Callable
 
+from tests.harness.features import OWN
+
 # Parent 1 waits for the nested batch 2, and for a revived child. Parent 3 is dead, and 4 was
 # revived together with its child. All children of parent 5 have succeeded.
 OLD_BATCHES = """
@@ -17,7 +19,8 @@ OLD_BATCHES = """
 
 
 def assert_old_batches_work(run: Callable[[str], list[tuple]]) -> None:
-    assert run("SELECT job_id, state, total, remaining, dead FROM alkstore.batches ORDER BY 1") == [
+    batches = f"SELECT job_id, state, total, remaining, dead FROM alkstore.batches WHERE {OWN}"
+    assert sorted(run(batches)) == [
         (1, "waiting", 2, 2, 0),
         (2, "waiting", 1, 1, 0),
         (3, "dead", 1, 0, 1),

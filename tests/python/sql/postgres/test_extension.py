@@ -18,6 +18,7 @@ from psycopg.errors import ObjectNotInPrerequisiteState as NotInPrerequisiteStat
 
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
+from tests.harness.features import OWN, use_every_feature
 from tests.harness.server import PYPI_RELEASES, URL_VARIABLE, Server
 from tests.python.helpers.catalog import snapshot, without_schema
 from tests.python.helpers.releases import SAMPLED_RELEASES
@@ -202,7 +203,12 @@ def create_earlier(server: Server, connection: psycopg.Connection, version: str,
 @pytest.mark.parametrize("version", SAMPLED_RELEASES)
 @pytest.mark.parametrize("schema", ["alkstore", "tasks"])
 def test_an_updated_extension_matches_a_new_one(
-    server: Server, connection: psycopg.Connection, plain: list[str], version: str, schema: str
+    server: Server,
+    url: str,
+    connection: psycopg.Connection,
+    plain: list[str],
+    version: str,
+    schema: str,
 ) -> None:
     """The tables registered for dumps match too, including those that the update recreates."""
     carried = """
@@ -216,6 +222,7 @@ def test_an_updated_extension_matches_a_new_one(
         connection.execute("CREATE SCHEMA tasks")
     by = "SCHEMA tasks" if schema == "tasks" else ""
     create_earlier(server, connection, version, by)
+    use_every_feature(url, schema)
     connection.execute(f"SELECT {schema}.enqueue('q', '1')".encode())
     connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
     with pytest.raises(NotInPrerequisiteState) as error:
@@ -228,7 +235,8 @@ def test_an_updated_extension_matches_a_new_one(
     connection.execute("ALTER EXTENSION alkstore UPDATE")
     assert without_schema(snapshot(connection, schema)) == without_schema(plain)
     assert connection.execute(carried).fetchall() == expected
-    assert connection.execute(f"SELECT job_id FROM {schema}.jobs".encode()).fetchall() == [(1,)]
+    jobs = f"SELECT job_id FROM {schema}.jobs WHERE {OWN}"
+    assert connection.execute(jobs.encode()).fetchall() == [(1,)]
     [(notify,)] = connection.execute(f"SELECT {schema}.notify_default()".encode())
     assert notify == ("always" if version == "0.1.0" else "on")
     connection.execute("DROP EXTENSION alkstore")

@@ -16,6 +16,7 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from alkstore.tasks import App
 from tests.harness import releases
+from tests.harness.features import OWN, data_preserved, use_every_feature
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
@@ -26,6 +27,7 @@ from tests.python.sql.postgres.test_install import ALREADY, UNINSTALL, by_one_fi
 
 VERSIONS = releases.releases()
 OLDEST = VERSIONS[0]
+UNINSTALL_WITH_JOBS = f"SET alkstore.uninstall = 'with jobs'; {UNINSTALL}".encode()
 
 Connection = psycopg.Connection[tuple[object, ...]]
 Install = Callable[[str], list[str]]
@@ -39,10 +41,12 @@ def upgraded(version: str = OLDEST) -> str:
     return f"upgrading alkstore from {version} to {SCHEMA_VERSION}"
 
 
-def install_release(version: str, url: str, schema: str = "alkstore") -> None:
+def install_release(version: str, url: str, schema: str = "alkstore", *, fill: bool = True) -> None:
     with psycopg.connect(url, autocommit=True) as connection:
         connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
         connection.execute(releases.installer(version, "postgres").encode())
+    if fill:
+        use_every_feature(url, schema)
 
 
 @pytest.fixture
@@ -82,7 +86,8 @@ def test_an_upgraded_schema_matches_a_new_installation(
 ) -> None:
     """This fails if a changed table or function has no step in sql/postgres/upgrades."""
     install_release(version, empty_pg_url)
-    assert install(empty_pg_url) == [upgraded(version)]
+    with data_preserved(empty_pg_url):
+        assert install(empty_pg_url) == [upgraded(version)]
     assert dump(empty_pg_url) == dump(databases.url(databases.template))
     assert install(empty_pg_url) == [ALREADY]
 
@@ -95,7 +100,7 @@ def test_a_schema_with_a_custom_name_is_upgraded(empty_pg_url: str, schema: str)
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         assert snapshot(connection, schema) == snapshot(connection)
         connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
-        connection.execute(UNINSTALL.encode())
+        connection.execute(UNINSTALL_WITH_JOBS)
 
 
 def test_install_returns_whether_it_upgraded(old_url: str) -> None:
@@ -315,7 +320,7 @@ def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: C
 @pytest.mark.parametrize("version", SAMPLED_RELEASES)
 def test_a_backup_role_keeps_its_privileges(roles: Roles, old: Connection, version: str) -> None:
     """The role has the usual grants: on all existing objects, and by default on new ones."""
-    old.execute(UNINSTALL.encode())
+    old.execute(UNINSTALL_WITH_JOBS)
     install_release(version, roles.pg_url)
     backup = roles.create()
     name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(backup)["user"]))
@@ -453,7 +458,9 @@ def test_a_role_of_0_15_0_without_enqueue_batch_can_enqueue_in_bulk(empty_pg_url
             task = app.task(lambda: None, name="task")
             task.after([task.prepare()] * 3).enqueue()
             task.enqueue_batch(task.using(priority=n // 2).prepare() for n in range(4))
-        assert roles.owner.execute("SELECT count(*) FROM alkstore.jobs").fetchone() == (8,)
+        assert roles.owner.execute(
+            f"SELECT count(*) FROM alkstore.jobs WHERE {OWN}"
+        ).fetchone() == (8,)
 
 
 def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], object]) -> None:
@@ -464,7 +471,9 @@ def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], ob
         with psycopg.connect(role, autocommit=True) as scheduler:
             scheduler.execute("SELECT alkstore.set_schedule('s', 'c', 'q', '1', '{3000-01-01}')")
             scheduler.execute("SELECT alkstore.extend_calendar('s', 'c', '{3001-01-01}')")
-            runs = "SELECT runs_ahead FROM alkstore.schedule_details, alkstore.planned_runs"
+            runs = """
+                SELECT runs_ahead
+                FROM alkstore.schedule_details JOIN alkstore.planned_runs USING (name)"""
             assert scheduler.execute(runs).fetchall() == [(2,), (2,)]
 
 
@@ -507,7 +516,7 @@ def assert_roles_of_0_11_0_can_serve_tenants(url: str, upgrade: Callable[[], obj
         with psycopg.connect(worker, autocommit=True) as connection:
             claim = "SELECT payload FROM alkstore.active_tenants('q') t, alkstore.claim(t, 'w', 9)"
             assert connection.execute(claim).fetchall() == [(2,)]
-            limits = "SELECT queue, concurrency FROM alkstore.limits ORDER BY queue"
+            limits = f"SELECT queue, concurrency FROM alkstore.limits WHERE {OWN} ORDER BY queue"
             assert connection.execute(limits).fetchall() == [("q", 5), ("q/tenant=", 2)]
         with psycopg.connect(viewer, autocommit=True) as connection:
             stats = """
@@ -553,7 +562,7 @@ def test_an_upgrade_preserves_the_owner(roles: Roles) -> None:
     owner = roles.create()
     name = sql.Identifier(str(psycopg.conninfo.conninfo_to_dict(owner)["user"]))
     database = sql.Identifier(roles.owner.info.dbname)
-    roles.owner.execute(UNINSTALL.encode())
+    roles.owner.execute(UNINSTALL_WITH_JOBS)
     roles.owner.execute(sql.SQL("GRANT CREATE ON DATABASE {} TO {}").format(database, name))
     roles.owner.execute(sql.SQL("GRANT {} TO CURRENT_USER").format(name))
     install_release(OLDEST, owner)
@@ -591,9 +600,9 @@ def test_only_dependencies_on_private_objects_stop_an_upgrade(old: Connection) -
     old.execute(installer("postgres").encode())
     old.execute("SELECT alkstore.enqueue('q', '1')")
     old.execute("REFRESH MATERIALIZED VIEW counts")
-    assert old.execute("SELECT * FROM counts").fetchall() == [("q", 1)]
+    assert old.execute(f"SELECT * FROM counts WHERE {OWN}").fetchall() == [("q", 1)]
     assert old.execute("SELECT job_id, alone FROM next_one()").fetchall() == [(1, False)]
-    found = old.execute("SELECT job_id, state, version FROM mine").fetchall()
+    found = old.execute(f"SELECT job_id, state, version FROM mine WHERE {OWN}").fetchall()
     assert found == [(1, "processing", SCHEMA_VERSION)]
 
 
@@ -721,7 +730,7 @@ def test_an_upgrade_keeps_jobs_committed_while_it_waits(old_url: str, old: Conne
         until(lambda: old.execute(waits).fetchall() == [(True,)])
         producer.commit()
         assert upgrade.result() is True
-    assert old.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
+    assert old.execute(f"SELECT job_id FROM alkstore.jobs WHERE {OWN}").fetchall() == [(1,)]
 
 
 def test_an_upgrade_times_out_and_names_the_blocking_session(old_url: str, old: Connection) -> None:
@@ -758,7 +767,9 @@ def test_every_release_upgrades_directly_to_a_future_version(
         connection.execute("SELECT alkstore.enqueue('q', '1')")
         connection.execute(text)
         assert connection.execute("SELECT alkstore.version()").fetchall() == [(later,)]
-        assert connection.execute("SELECT job_id FROM alkstore.jobs").fetchall() == [(1,)]
+        assert connection.execute(f"SELECT job_id FROM alkstore.jobs WHERE {OWN}").fetchall() == [
+            (1,)
+        ]
     assert dump(empty_pg_url).replace(later, SCHEMA_VERSION) == dump(pg_url)
 
 
@@ -792,7 +803,7 @@ def test_roles_of_0_7_0_can_use_limits_and_delayed_releases(empty_pg_url):
             assert rights(roles.owner, url) == rights(roles.owner, roles.create(kind)), kind
         roles.owner.execute("SELECT alkstore.set_limit('q', 1), alkstore.enqueue('q', '1')")
         with psycopg.connect(by_hand, autocommit=True) as worker:
-            usage = "SELECT queue, slots_in_use, has_backlog FROM alkstore.limit_usage"
+            usage = f"SELECT queue, slots_in_use, has_backlog FROM alkstore.limit_usage WHERE {OWN}"
             assert worker.execute(usage).fetchall() == [("q", 0, True)]
             snooze = (
                 "SELECT alkstore.release(queue, job_id, attempt, 60) FROM alkstore.claim('q', 'w')"

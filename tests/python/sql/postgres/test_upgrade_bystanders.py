@@ -11,6 +11,7 @@ from psycopg.errors import LockNotAvailable
 
 from alkstore.engines.installers import installer
 from tests.harness import releases
+from tests.harness.features import OWN
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import Connection, install_release
@@ -148,4 +149,6 @@ def test_an_upgrade_continues_when_the_blocking_transaction_ends(empty_pg_url: s
         assert not done.done()
         holder.commit()
         done.result()
-        assert bystander.execute("SELECT count(*) FROM alkstore.jobs").fetchall() == [(2,)]
+        assert bystander.execute(f"SELECT count(*) FROM alkstore.jobs WHERE {OWN}").fetchall() == [
+            (2,)
+        ]

@@ -14,6 +14,7 @@ import pytest
 
 from alkstore.engines.installers import SCHEMA_VERSION, installer, parse_version
 from tests.harness import releases
+from tests.harness.features import OWN
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
@@ -61,19 +62,29 @@ CALLS = {
 }
 
 
-@pytest.mark.parametrize("version", releases.releases())
+# Without pauses, limits and settings, a call skips their tables and waits in another place.
+@pytest.mark.parametrize(
+    ("version", "fill"),
+    [
+        *((release, True) for release in releases.releases()),
+        *(pytest.param(old, False, marks=pytest.mark.matrix) for old in releases.releases()[:-1]),
+        (releases.releases()[-1], False),
+    ],
+)
 @pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
 def test_calls_blocked_by_an_upgrade_return_their_normal_results(
-    empty_pg_url: str, version: str, used: bool
+    empty_pg_url: str, version: str, fill: bool, used: bool
 ) -> None:
-    install_release(version, empty_pg_url)
+    install_release(version, empty_pg_url, fill=fill)
     sessions = {call: psycopg.connect(empty_pg_url, autocommit=True) for call in CALLS}
     for call, session in sessions.items():
         if used or "retry" in call:  # the first retry of a session is the one call that can fail
             for _ in range(7):  # the plan is cached after five executions
                 session.execute(call.encode(), prepare=True)
     with psycopg.connect(empty_pg_url, autocommit=True) as owner:
-        owner.execute("TRUNCATE alkstore._job, alkstore._dead_job RESTART IDENTITY")
+        owner.execute(f"""
+            DELETE FROM alkstore._job WHERE {OWN}; DELETE FROM alkstore._dead_job WHERE {OWN};
+            SELECT setval('alkstore._job_id_seq', 1, false)""")
         for offset_s, calls in zip((-60, 0), BEFORE, strict=True):
             set_clock(owner, offset_s)
             owner.execute(calls.encode())
@@ -221,7 +232,7 @@ def test_claims_of_0_8_1_resume_on_their_slow_paths(empty_pg_url: str, used: boo
     results = results_after_upgrade(empty_pg_url, calls, setup, used=used)
     assert {calls[call]: payloads for call, payloads in results.items()} == expected
     with psycopg.connect(empty_pg_url) as connection:
-        usage = "SELECT queue, slots_in_use FROM alkstore.limit_usage ORDER BY queue"
+        usage = f"SELECT queue, slots_in_use FROM alkstore.limit_usage WHERE {OWN} ORDER BY queue"
         assert connection.execute(usage).fetchall() == [
             ("all", 2),
             ("full", 2),
@@ -346,7 +357,7 @@ def test_a_statement_with_several_enqueues_is_atomic_across_an_upgrade(
             lost = "cache lookup failed for function"
             with pytest.raises(psycopg.errors.InternalError_, match=lost):
                 answer.result()
-            assert producer.execute("SELECT * FROM alkstore.jobs").fetchall() == []
+            assert producer.execute(f"SELECT * FROM alkstore.jobs WHERE {OWN}").fetchall() == []
             answer = pool.submit(producer.execute, several.encode())
         assert len(answer.result().fetchall()) == 3
 
@@ -374,7 +385,7 @@ def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> N
             waiting = f"SELECT count(DISTINCT pid) {WAITING}"
             until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
         assert [answer.rowcount for answer in answers] == [2, 1, 1]
-        jobs = owner.execute("SELECT queue FROM alkstore.jobs ORDER BY 1").fetchall()
+        jobs = owner.execute(f"SELECT queue FROM alkstore.jobs WHERE {OWN} ORDER BY 1").fetchall()
         assert [queue for (queue,) in jobs] == list("aabcc")
 
 
@@ -399,6 +410,9 @@ def test_the_batch_calls_of_0_13_0_resume(empty_pg_url: str) -> None:
             ("* FROM alkstore.cancel_batch('p', 3)", [(3, True)]),
             ("alkstore.fail('c', 6, 1)", [(True,)]),
             ("job_id FROM alkstore.claim('p', 'w', 4)", [(1,), (2,)]),
-            ("succeeded, dead FROM alkstore.batches ORDER BY job_id", [(1, 0), (0, 1)]),
+            (
+                f"succeeded, dead FROM alkstore.batches WHERE {OWN} ORDER BY job_id",
+                [(1, 0), (0, 1)],
+            ),
         ]:
             assert connection.execute(f"SELECT {query}".encode()).fetchall() == rows, query

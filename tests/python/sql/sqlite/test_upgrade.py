@@ -24,6 +24,7 @@ from alkstore.cli.main import main
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from alkstore.sqlite_utils_plugin import migrations
 from tests.harness import releases
+from tests.harness.features import OWN, data_preserved, use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.shared_sqlite import connect, rows
@@ -79,6 +80,9 @@ def former(release: str, sqlite_path: Path) -> Path:
         connection.execute("PRAGMA journal_mode = WAL")
         connection.executescript(releases.installer(release, "sqlite"))
         connection.executescript(FILL)
+        use_every_feature(sqlite_path)
+        # The next job has the same ID in every release.
+        connection.execute("UPDATE sqlite_sequence SET seq = 1008 WHERE name = 'alkstore_enqueue'")
     return sqlite_path
 
 
@@ -165,10 +169,12 @@ def test_every_installation_method_preserves_the_data(
 ) -> None:
     with closing(connect(former)) as connection:
         before = contents(connection)
-        install(former)
+        with data_preserved(former):
+            install(former)
         assert contents(connection, before) == before
         assert rows(connection, "SELECT * FROM alkstore_version") == [(SCHEMA_VERSION,)]
-        assert dict(rows(connection, "SELECT queue, condition FROM alkstore_jobs")) == STATES
+        states = f"SELECT queue, condition FROM alkstore_jobs WHERE {OWN}"
+        assert dict(rows(connection, states)) == STATES
         with closing(connect(":memory:")) as new:
             new.executescript(installer("sqlite"))
             ours = {row for row in schema(connection) if "_sqlite_migrations" not in row[1]}
@@ -181,7 +187,7 @@ def test_claims_stay_valid_and_job_ids_continue(former: Path) -> None:
         ack = "INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('{}', {}, 1) RETURNING 1"
         assert rows(connection, ack.format("held", 6)) == [(1,)]
         assert rows(connection, ack.format("lapsed", 1)) == []
-        assert store.queue("q").enqueue(1) == 9
+        assert store.queue("q").enqueue(1) == 1009
         lapsed = store.queue("lapsed").claim_one("w")
         assert lapsed is not None
         assert (lapsed.id, lapsed.attempt, lapsed.payload) == (1, 2, "long" * 1000)
@@ -254,28 +260,28 @@ def test_open_connections_keep_working_after_an_upgrade(former: Path) -> None:
     with closing(connect(former)) as connection:
         [(version,)] = rows(connection, "SELECT version FROM alkstore_version")
         package = {**os.environ, "PYTHONPATH": str(releases.unpacked(version))}
-        for job_id in (9, 10, 11):
+        for job_id in (1009, 1010, 1011):
             assert rows(connection, enqueue) == [(job_id,)]
-        rows(connection, claim.format("driver"))  # job 9, and both statements stay prepared
+        rows(connection, claim.format("driver"))  # job 1009, and both statements stay prepared
         with (
             subprocess.Popen(["sqlite3", former], **pipes) as shell,
             subprocess.Popen([sys.executable, "-c", PROGRAM, former], env=package, **pipes) as old,
         ):
             assert old.stdout is not None
-            assert old.stdout.readline() == "10\n"
+            assert old.stdout.readline() == "1010\n"
             assert shell.stdin is not None
             shell.stdin.write(claim.format("shell") + ";\n")
             shell.stdin.flush()
             held = "SELECT job_id FROM alkstore_jobs WHERE worker_id = 'shell'"
-            assert until(lambda: rows(connection, held)) == [(11,)]
+            assert until(lambda: rows(connection, held)) == [(1011,)]
 
             alkstore.install(former)
 
-            assert rows(connection, ack.format(9)) == [(9,)]
-            assert shell.communicate(f"{ack.format(11)};\n{enqueue};\n") == ("11\n12\n", None)
+            assert rows(connection, ack.format(1009)) == [(1009,)]
+            assert shell.communicate(f"{ack.format(1011)};\n{enqueue};\n") == ("1011\n1012\n", None)
             rows(connection, claim.format("driver"))
-            assert rows(connection, ack.format(12)) == [(12,)]
-            assert old.communicate("\n") == ("True 13 True\n", None)
+            assert rows(connection, ack.format(1012)) == [(1012,)]
+            assert old.communicate("\n") == ("True 1013 True\n", None)
         assert rows(connection, "SELECT job_id FROM alkstore_jobs WHERE queue = 'open'") == []
 
 
@@ -350,7 +356,7 @@ def test_user_objects_that_use_public_views_survive(former: Path) -> None:
             END""")
         alkstore.install(former)
         connection.execute("INSERT INTO business VALUES (1)")
-        assert rows(connection, "SELECT * FROM mine") == [(9,)]
+        assert rows(connection, "SELECT * FROM mine") == [(1009,)]
         with alkstore.open(former) as store:
             assert store.queue("expired").sweep_expired() == (1, 0)
         assert rows(connection, "SELECT * FROM business") == []
@@ -444,6 +450,24 @@ def test_an_upgrade_indexes_dead_jobs_but_does_not_copy_them(tmp_path: Path) -> 
     assert many - few <= 70  # the two indexes by died_at
 
 
+@pytest.mark.parametrize("release", ["0.11.0", "0.12.0"])
+def test_an_upgrade_reads_no_payloads_if_no_queue_has_settings(
+    tmp_path: Path, release: str
+) -> None:
+    def pages_read(size: int) -> int:
+        path = str(tmp_path / str(size))
+        enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', json_quote(?))"
+        with closing(apsw.Connection(path)) as connection:
+            connection.execute(releases.installer(release, "sqlite"))
+            with connection:
+                connection.executemany(enqueue, [("x" * size,)] * 500)
+        with closing(apsw.Connection(path)) as connection:
+            connection.execute(installer("sqlite"))
+            return connection.status(apsw.SQLITE_DBSTATUS_CACHE_MISS)[0]
+
+    assert pages_read(7000) - pages_read(3000) < 25  # of 500 more pages
+
+
 def test_reinstalling_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
     few, many = (
         pages(tmp_path / str(n), installer("sqlite"), JOBS.format(n)) for n in (100, 10_000)
@@ -475,10 +499,12 @@ def test_an_upgrade_counts_batches_and_rejoins_revived_children(
             INSERT INTO alkstore_revive VALUES ('c', 5), ('c', 7), ('c', 9);""")
         if revived:
             connection.execute("INSERT INTO alkstore_revive VALUES ('s', 8)")
+        use_every_feature(sqlite_path)
         state = "waiting" if revived else "dead"
         batches = """
             SELECT job_id, b.state, condition, total, remaining, succeeded, dead, cancelled
-            FROM alkstore_batches b JOIN alkstore_jobs USING (job_id) ORDER BY job_id"""
+            FROM alkstore_batches b JOIN alkstore_jobs USING (job_id)
+            WHERE job_id <= 12 ORDER BY job_id"""
         connection.executescript(installer("sqlite"))
         assert connection.execute(batches).fetchall() == [
             (1, "waiting", "waiting", 3, 1, 0, 1, 1),
