@@ -22,6 +22,7 @@ from alkstore.target import is_postgres
 
 # Selects a test's own rows from a view.
 OWN = "queue NOT LIKE '%used%'"
+SKIP_IDS = "SELECT setval('alkstore._job_id_seq', 2000000000)"
 
 _DAY = 86400
 _LARGE = json.dumps("".join(map(str, range(1500))))  # stored outside the job's row
@@ -115,6 +116,7 @@ def use_every_feature(target: str | Path, schema: str = "alkstore") -> None:
     """Fill an installation, and fail if one of its tables is still empty.
 
     On PostgreSQL the jobs get IDs above a billion, and a test's own jobs are numbered from 1.
+    A key or a notice moves the sequence past the stored jobs again, and so does `SKIP_IDS`.
     """
     with closing(_Database(target, schema)) as db:
         if db.is_postgres:

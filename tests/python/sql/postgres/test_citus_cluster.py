@@ -17,7 +17,7 @@ from alkstore import web
 from alkstore.calls import postgres
 from alkstore.runner.schedule_query import next_run_query
 from alkstore.tasks import App, Cron
-from tests.harness.features import data_preserved
+from tests.harness.features import SKIP_IDS, data_preserved
 from tests.harness.releases import ROOT, releases
 from tests.lint.citus import MOVED
 from tests.python.helpers import erasure
@@ -480,6 +480,7 @@ UPGRADED = (
 @pytest.mark.parametrize("version", UPGRADED)
 def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, capsys, version):
     with cluster.installed(version) as site:
+        [(last_id,)] = site.sql(SKIP_IDS)
         site.sql("SELECT alkstore.enqueue('q', '1', serial_key => 'k') FROM generate_series(1, 2)")
         install = [sys.executable, "-m", "alkstore", "install", "--schema", site.schema, site.owner]
         with data_preserved(site.owner, site.schema):
@@ -493,7 +494,7 @@ def test_alkstore_install_upgrades_a_release_without_further_steps(cluster, caps
         assert site.sql(findings, "viewer") == [("short sight",)]
         done = []
         site.burst({"q": lambda job: done.append(job.id)})
-        assert done == [1, 2]
+        assert done == [last_id + 1, last_id + 2]
         with psycopg.connect(site.owner, autocommit=True) as connection:
             make_every_call(connection, site.schema)
 

@@ -14,7 +14,7 @@ import pytest
 
 from alkstore.engines.installers import SCHEMA_VERSION, installer, parse_version
 from tests.harness import releases
-from tests.harness.features import OWN
+from tests.harness.features import OWN, SKIP_IDS
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
@@ -140,17 +140,19 @@ def test_a_settle_batch_of_0_10_0_resumes(empty_pg_url: str, outcome: str, used:
 def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, version: str) -> None:
     """The old functions go on to call private functions of the new version."""
     install_release(version, empty_pg_url)
+    with psycopg.connect(empty_pg_url) as connection:
+        [(base,)] = connection.execute(SKIP_IDS)
     calls = {
-        "SELECT alkstore.ack('held', 1, 1)": True,
-        "SELECT alkstore.ack_batch('held', '{2}', '{1}')": 1,
-        "SELECT alkstore.retry('held', 3, 1, 'e', 60)": True,
-        "SELECT alkstore.release('held', 4, 1)": True,
-        "SELECT alkstore.fail('held', 5, 1)": True,
-        "SELECT alkstore.cancel('held', 6)": True,
-        "SELECT alkstore.revive('held', 7)": True,
-        "SELECT state FROM alkstore.get_job('ready', 9)": "pending",
-        "SELECT job_id FROM alkstore.claim('ready', 'w', 2)": 8,
-        "SELECT alkstore.enqueue('new', '1', unique_key => 'u', serial_key => 's')": 10,
+        f"SELECT alkstore.ack('held', {base + 1}, 1)": True,
+        f"SELECT alkstore.ack_batch('held', ARRAY[{base + 2}], ARRAY[1])": 1,
+        f"SELECT alkstore.retry('held', {base + 3}, 1, 'e', 60)": True,
+        f"SELECT alkstore.release('held', {base + 4}, 1)": True,
+        f"SELECT alkstore.fail('held', {base + 5}, 1)": True,
+        f"SELECT alkstore.cancel('held', {base + 6})": True,
+        f"SELECT alkstore.revive('held', {base + 7})": True,
+        f"SELECT state FROM alkstore.get_job('ready', {base + 9})": "pending",
+        "SELECT job_id FROM alkstore.claim('ready', 'w', 2)": base + 8,
+        "SELECT alkstore.enqueue('new', '1', unique_key => 'u', serial_key => 's')": base + 10,
     }
 
     def answer(call: str) -> list[object]:
@@ -162,10 +164,10 @@ def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, versi
         psycopg.connect(empty_pg_url, autocommit=True) as owner,
         psycopg.connect(empty_pg_url) as upgrade,
     ):
-        owner.execute("""
+        owner.execute(f"""
             SELECT alkstore.enqueue('held', '1', serial_key => n::text)
             FROM generate_series(1, 7) n;
-            SELECT alkstore.claim('held', 'w', 7); SELECT alkstore.fail('held', 7, 1);
+            SELECT alkstore.claim('held', 'w', 7); SELECT alkstore.fail('held', {base + 7}, 1);
             SELECT alkstore.enqueue_batch('ready', '[8, 9]', serial_key => 's')""")
         upgrade.execute(installer("postgres").encode())
         answers = {call: pool.submit(answer, call) for call in calls}
