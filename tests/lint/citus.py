@@ -30,7 +30,8 @@ MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
 MOVED |= {"_batch", "_batch_tally", "_ended_batch", "_status"}
 
 # The parser has no catalog. Add a built-in function here if pg_proc.provolatile is 'i' for it.
-IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "to_timestamp", "width_bucket"}
+IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "width_bucket"}
+IMMUTABLE_BUILTINS |= {"make_interval", "to_timestamp"}
 IMMUTABLE_BUILTINS |= {"date_part"}  # not for timestamptz, but heartbeat.sql uses that form
 
 
