@@ -130,16 +130,17 @@ def environment_for(package: Path) -> dict[str, str]:
     return {**os.environ, "PYTHONPATH": str(package)}
 
 
-def untouched_rows(url: str) -> set[tuple[Any, ...]]:
+def untouched_rows(url: str) -> set[str]:
     """Return the rows that no worker touches, using only columns that every release has."""
     columns = ", ".join(JOB_COLUMNS[: JOB_COLUMNS.index("condition")])
     driver_class, views = (Postgres, "alkstore.") if is_postgres(url) else (Sqlite, "alkstore_")
     with closing(driver_class(url)) as connection:
-        return {
+        rows = [
             *connection.run(f"SELECT {columns} FROM {views}jobs WHERE queue <> 'work'"),
             *connection.run(f"SELECT name, queue, next_run_at FROM {views}schedules"),
             *connection.run(f"SELECT name, owner, expires_at FROM {views}locks"),
-        }
+        ]
+    return set(map(repr, rows))  # a payload can be a dict
 
 
 def upgrade(url: str, release: str, jobs: int, processes: int) -> tuple[Outcome, float]:
