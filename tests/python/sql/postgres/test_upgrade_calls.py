@@ -14,6 +14,7 @@ import pytest
 
 from alkstore.engines.installers import SCHEMA_VERSION, installer, parse_version
 from tests.harness import releases
+from tests.harness.features import OWN, SKIP_IDS
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
@@ -61,19 +62,29 @@ CALLS = {
 }
 
 
-@pytest.mark.parametrize("version", releases.releases())
+# Without pauses, limits and settings, a call skips their tables and waits in another place.
+@pytest.mark.parametrize(
+    ("version", "fill"),
+    [
+        *((release, True) for release in releases.releases()),
+        *(pytest.param(old, False, marks=pytest.mark.matrix) for old in releases.releases()[:-1]),
+        (releases.releases()[-1], False),
+    ],
+)
 @pytest.mark.parametrize("used", [False, True], ids=["new session", "used session"])
 def test_calls_blocked_by_an_upgrade_return_their_normal_results(
-    empty_pg_url: str, version: str, used: bool
+    empty_pg_url: str, version: str, fill: bool, used: bool
 ) -> None:
-    install_release(version, empty_pg_url)
+    install_release(version, empty_pg_url, fill=fill)
     sessions = {call: psycopg.connect(empty_pg_url, autocommit=True) for call in CALLS}
     for call, session in sessions.items():
         if used or "retry" in call:  # the first retry of a session is the one call that can fail
             for _ in range(7):  # the plan is cached after five executions
                 session.execute(call.encode(), prepare=True)
     with psycopg.connect(empty_pg_url, autocommit=True) as owner:
-        owner.execute("TRUNCATE alkstore._job, alkstore._dead_job RESTART IDENTITY")
+        owner.execute(f"""
+            DELETE FROM alkstore._job WHERE {OWN}; DELETE FROM alkstore._dead_job WHERE {OWN};
+            SELECT setval('alkstore._job_id_seq', 1, false)""")
         for offset_s, calls in zip((-60, 0), BEFORE, strict=True):
             set_clock(owner, offset_s)
             owner.execute(calls.encode())
@@ -129,17 +140,19 @@ def test_a_settle_batch_of_0_10_0_resumes(empty_pg_url: str, outcome: str, used:
 def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, version: str) -> None:
     """The old functions go on to call private functions of the new version."""
     install_release(version, empty_pg_url)
+    with psycopg.connect(empty_pg_url) as connection:
+        [(base,)] = connection.execute(SKIP_IDS)
     calls = {
-        "SELECT alkstore.ack('held', 1, 1)": True,
-        "SELECT alkstore.ack_batch('held', '{2}', '{1}')": 1,
-        "SELECT alkstore.retry('held', 3, 1, 'e', 60)": True,
-        "SELECT alkstore.release('held', 4, 1)": True,
-        "SELECT alkstore.fail('held', 5, 1)": True,
-        "SELECT alkstore.cancel('held', 6)": True,
-        "SELECT alkstore.revive('held', 7)": True,
-        "SELECT state FROM alkstore.get_job('ready', 9)": "pending",
-        "SELECT job_id FROM alkstore.claim('ready', 'w', 2)": 8,
-        "SELECT alkstore.enqueue('new', '1', unique_key => 'u', serial_key => 's')": 10,
+        f"SELECT alkstore.ack('held', {base + 1}, 1)": True,
+        f"SELECT alkstore.ack_batch('held', ARRAY[{base + 2}], ARRAY[1])": 1,
+        f"SELECT alkstore.retry('held', {base + 3}, 1, 'e', 60)": True,
+        f"SELECT alkstore.release('held', {base + 4}, 1)": True,
+        f"SELECT alkstore.fail('held', {base + 5}, 1)": True,
+        f"SELECT alkstore.cancel('held', {base + 6})": True,
+        f"SELECT alkstore.revive('held', {base + 7})": True,
+        f"SELECT state FROM alkstore.get_job('ready', {base + 9})": "pending",
+        "SELECT job_id FROM alkstore.claim('ready', 'w', 2)": base + 8,
+        "SELECT alkstore.enqueue('new', '1', unique_key => 'u', serial_key => 's')": base + 10,
     }
 
     def answer(call: str) -> list[object]:
@@ -151,10 +164,10 @@ def test_calls_on_jobs_with_keys_resume_in_new_sessions(empty_pg_url: str, versi
         psycopg.connect(empty_pg_url, autocommit=True) as owner,
         psycopg.connect(empty_pg_url) as upgrade,
     ):
-        owner.execute("""
+        owner.execute(f"""
             SELECT alkstore.enqueue('held', '1', serial_key => n::text)
             FROM generate_series(1, 7) n;
-            SELECT alkstore.claim('held', 'w', 7); SELECT alkstore.fail('held', 7, 1);
+            SELECT alkstore.claim('held', 'w', 7); SELECT alkstore.fail('held', {base + 7}, 1);
             SELECT alkstore.enqueue_batch('ready', '[8, 9]', serial_key => 's')""")
         upgrade.execute(installer("postgres").encode())
         answers = {call: pool.submit(answer, call) for call in calls}
@@ -221,7 +234,7 @@ def test_claims_of_0_8_1_resume_on_their_slow_paths(empty_pg_url: str, used: boo
     results = results_after_upgrade(empty_pg_url, calls, setup, used=used)
     assert {calls[call]: payloads for call, payloads in results.items()} == expected
     with psycopg.connect(empty_pg_url) as connection:
-        usage = "SELECT queue, slots_in_use FROM alkstore.limit_usage ORDER BY queue"
+        usage = f"SELECT queue, slots_in_use FROM alkstore.limit_usage WHERE {OWN} ORDER BY queue"
         assert connection.execute(usage).fetchall() == [
             ("all", 2),
             ("full", 2),
@@ -346,7 +359,7 @@ def test_a_statement_with_several_enqueues_is_atomic_across_an_upgrade(
             lost = "cache lookup failed for function"
             with pytest.raises(psycopg.errors.InternalError_, match=lost):
                 answer.result()
-            assert producer.execute("SELECT * FROM alkstore.jobs").fetchall() == []
+            assert producer.execute(f"SELECT * FROM alkstore.jobs WHERE {OWN}").fetchall() == []
             answer = pool.submit(producer.execute, several.encode())
         assert len(answer.result().fetchall()) == 3
 
@@ -374,7 +387,7 @@ def test_the_schedule_calls_of_0_12_0_resume(empty_pg_url: str, used: bool) -> N
             waiting = f"SELECT count(DISTINCT pid) {WAITING}"
             until(lambda: owner.execute(waiting).fetchall() == [(len(calls),)])
         assert [answer.rowcount for answer in answers] == [2, 1, 1]
-        jobs = owner.execute("SELECT queue FROM alkstore.jobs ORDER BY 1").fetchall()
+        jobs = owner.execute(f"SELECT queue FROM alkstore.jobs WHERE {OWN} ORDER BY 1").fetchall()
         assert [queue for (queue,) in jobs] == list("aabcc")
 
 
@@ -399,6 +412,9 @@ def test_the_batch_calls_of_0_13_0_resume(empty_pg_url: str) -> None:
             ("* FROM alkstore.cancel_batch('p', 3)", [(3, True)]),
             ("alkstore.fail('c', 6, 1)", [(True,)]),
             ("job_id FROM alkstore.claim('p', 'w', 4)", [(1,), (2,)]),
-            ("succeeded, dead FROM alkstore.batches ORDER BY job_id", [(1, 0), (0, 1)]),
+            (
+                f"succeeded, dead FROM alkstore.batches WHERE {OWN} ORDER BY job_id",
+                [(1, 0), (0, 1)],
+            ),
         ]:
             assert connection.execute(f"SELECT {query}".encode()).fetchall() == rows, query
