@@ -27,8 +27,8 @@ BEGIN
   waited_s := date_part('epoch', alkstore._now() - moment);
   IF FOUND AND waited_s > 0 THEN
     UPDATE alkstore._job j SET
-      claim_expires_at = to_timestamp(date_part('epoch', j.claim_expires_at) + waited_s),
-      due_at = to_timestamp(date_part('epoch', j.due_at) + waited_s)
+      claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + waited_s),
+      due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + waited_s + 1)
     WHERE j.id = heartbeat.job_id;
   END IF;
   RETURN FOUND;

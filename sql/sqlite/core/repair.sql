@@ -17,7 +17,8 @@ SELECT 'alkstore_enqueue', max(id) + 1000000
 FROM (
   SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
   UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child
-  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_status)
+  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_status
+  LIMIT -1)  -- keeps SQLite from copying the conditions below into each max(), which would then scan its table
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
 
@@ -28,7 +29,8 @@ WHERE event_offset > 0 AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE 
   AND NOT EXISTS (SELECT 1 FROM main.__alkstore_event)
 GROUP BY NULL;
 
--- The remaining statements scan all jobs, so they run only after data loss.
+-- The remaining statements scan all jobs, so they run only after data loss. SQLite tests EXISTS for each row, so
+-- those on tables with payloads use a range of IDs that is otherwise empty.
 
 -- The key of a lost job would block its serial_key forever.
 DELETE FROM main.__alkstore_key
@@ -70,7 +72,7 @@ DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
 
 -- A blocked job (ready = 2) whose key or children are lost would never be unblocked.
 UPDATE main.__alkstore_job_2 SET ready = (due_at = 0)
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key WHERE serial_key IS NOT NULL)
   AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
   AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
@@ -91,7 +93,7 @@ WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_dat
   AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);
 
 DELETE FROM main.__alkstore_payload
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- Every job must have a payload. A lost one becomes the JSON value null.

@@ -530,3 +530,23 @@ def test_check_ins_record_tasks_and_the_backlog(site):
         SELECT ready, took_p95_ms
         FROM alkstore.backlog_history JOIN alkstore.task_stats USING (queue)
         WHERE queue = 'trend' AND span = 'day'""") == [(2, 5)]
+
+
+def test_a_heartbeat_that_has_waited_extends_the_lease_by_the_wait(site):
+    [(job_id,)] = site.sql("SELECT alkstore.enqueue('waited', '1')")
+    site.sql("SELECT alkstore.claim('waited', 'w')")
+    schema = site.schema
+    with psycopg.connect(site.owner) as owner, owner.transaction(force_rollback=True):
+        # Each reading of this clock is a second later.
+        owner.execute(f"""
+            SET LOCAL test.ticks = 0;
+            CREATE OR REPLACE FUNCTION {schema}._now() RETURNS timestamptz LANGUAGE sql AS $$
+              SELECT date_trunc('second', now()) + set_config(
+                'test.ticks', (current_setting('test.ticks')::int + 1)::text, true)::interval $$""")
+        owner.execute(f"SELECT {schema}.heartbeat('waited', {job_id}, 1, 60)")
+        [(start,)] = owner.execute("SELECT date_trunc('second', now())")
+        [times] = owner.execute(
+            f"SELECT claim_expires_at, due_at FROM {schema}._job WHERE id = {job_id}"
+        )
+        assert [(time - start).total_seconds() for time in times] == [62, 63]
+    site.sql(f"SELECT alkstore.ack('waited', {job_id}, 1)")

@@ -465,7 +465,8 @@ def test_an_upgrade_reads_no_payloads_if_no_queue_has_settings(
             connection.execute(installer("sqlite"))
             return connection.status(apsw.SQLITE_DBSTATUS_CACHE_MISS)[0]
 
-    assert pages_read(7000) - pages_read(3000) < 25  # of 500 more pages
+    # The first size is stored in the job's row, and fills 250 pages.
+    assert max(pages_read(1500), pages_read(7000)) - pages_read(1) < 25
 
 
 def test_reinstalling_costs_the_same_with_any_number_of_jobs(tmp_path: Path) -> None:
