@@ -182,7 +182,7 @@ coverage: venv
 
 # The parts that depend most on the interpreter: annotations, asyncio, threads, processes and sqlite3.
 NEWEST_PYTHON := 3.14
-NEWEST_PYTHON_TESTS := tasks runner binding worker
+NEWEST_PYTHON_TESTS := tasks taskcore runner binding worker
 NEWEST_VENV := build/venv-$(NEWEST_PYTHON)
 
 test-newest-python:
@@ -201,7 +201,7 @@ OLDEST_TESTS += $(patsubst %,engines/postgres/test_%.py,statements connection_de
 OLDEST_TESTS += $(patsubst %,web/test_%.py,pages actions security job_list dead_jobs reverse_proxy) cli/test_web.py
 # pydantic, typing-extensions and cronsim
 OLDEST_TESTS += $(patsubst %,tasks/test_%.py,arguments signatures declaring results) \
-	runner/test_calendars.py runner/test_cron_syntax.py
+	taskcore/schedules/test_calendars.py taskcore/schedules/test_cron_syntax.py
 # prometheus-client, sqlite-utils, watchfiles and rich
 OLDEST_TESTS += cli/test_metrics.py cli/test_sqlite_utils.py runner/command/test_reload.py \
 	documents/test_demo_progress.py

@@ -20,7 +20,7 @@ from datetime import UTC, datetime, timedelta
 from pathlib import Path
 
 import alkstore
-from alkstore.runner.periodic import maintain
+from alkstore.taskcore.schedules.periodic import maintain
 from alkstore.tasks import App, Cron
 from alkstore.testing import use_database
 from bench.harness import options, report

@@ -35,9 +35,9 @@ from .errors import is_missing_privilege
 from .job import Handler, JobHandle, check_result
 from .loops import new_event_loop, replaces_default_loop
 from .queue_base import QueueBase
-from .runner.direct import await_handler, claim_ignoring_limits, settle_failure
 from .store import Store
 from .target import Target
+from .taskcore.inline.direct import await_handler, claim_ignoring_limits, settle_failure
 from .worker.handlers import HandlerLookup, Routes
 from .worker.lifespan import Lifespan, LifespanScope
 from .worker.outcomes import Fail, Retry, Snooze

@@ -16,7 +16,7 @@ PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
 # from those below it. docs/development.md shows the same table.
 LAYERS = {
     "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
-    "tasks runner __main__",
+    "tasks runner taskcore __main__",
     "exports": "__init__",
     "runtime": "worker loops",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",
@@ -29,12 +29,13 @@ LAYERS = {
 
 # What each package of the top layer may import from the others.
 INTEGRATIONS = {
-    "cli": "ops runner tasks web",
-    "django": "runner web",
-    "tasks": "runner",
+    "cli": "ops runner taskcore tasks web",
+    "django": "runner taskcore web",
+    "tasks": "runner taskcore",
     "web": "ops",
-    "runner": "",
-    "ops": "runner",
+    "runner": "taskcore",
+    "taskcore": "",
+    "ops": "runner taskcore",
 }
 
 # The only upward import. A test checks that using the binding does not execute it.

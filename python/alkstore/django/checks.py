@@ -14,7 +14,7 @@ from django.db import connections
 
 from ..calls.arguments import public_name, split_tenant
 from ..errors import AlkstoreError
-from ..runner.declarations import QUEUE_ARGUMENTS, job_options, limited_queues
+from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, limited_queues
 from .backport import UPGRADE, describe_outdated, outdated_version
 from .database import alias
 from .declarations import declared_history, declared_lifespans, declared_limits, declared_middleware

@@ -19,8 +19,8 @@ from django.utils.module_loading import import_string, module_has_submodule
 from ..calls.arguments import public_name, short_repr, sized_name
 from ..errors import AlkstoreError, InvalidName
 from ..job import Limit
-from ..runner.declarations import describe_limited, history_period, limit_name, queue_limit
-from ..runner.middleware import Middleware, lifespan_function, validate_middleware
+from ..taskcore.declarations import describe_limited, history_period, limit_name, queue_limit
+from ..taskcore.execution.middleware import Middleware, lifespan_function, validate_middleware
 
 log = logging.getLogger("alkstore")
 

@@ -16,7 +16,8 @@ from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
 from ..job import Fail, JobHandle, JobRecord, Retry, Snooze, check_result
-from ..runner.attempts import (
+from ..taskcore.declarations import call_signature
+from ..taskcore.execution.attempts import (
     attempt,
     attempt_context,
     raise_if_stopped,
@@ -24,7 +25,6 @@ from ..runner.attempts import (
     unknown_task,
     wait_for_deploy,
 )
-from ..runner.declarations import call_signature
 from .connections import overwrite
 from .declarations import declared_middleware, declared_task
 from .framework import (

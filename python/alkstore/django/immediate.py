@@ -10,8 +10,8 @@ from datetime import UTC, datetime
 from typing import Any, cast
 
 from ..job import JobHandle
-from ..runner.attempts import _current_job, running_job
-from ..runner.declarations import queue_of
+from ..taskcore.declarations import queue_of
+from ..taskcore.execution.attempts import _current_job, running_job
 
 _PACKAGES = ("django.tasks", "django_tasks")
 _BACKEND_MODULES = {f"{package}.backends.immediate" for package in _PACKAGES}

@@ -14,10 +14,10 @@ from django.db import DatabaseError, connections, transaction
 
 from ..calls import Operation
 from ..job import JobHandle
-from ..runner.dead_jobs import is_notice
-from ..runner.inline import Inline, Tasks
-from ..runner.periodic import is_timer_job
-from ..runner.settings import QueueSettings
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.execution.dead_jobs import is_notice
+from ..taskcore.inline import Inline, Tasks
+from ..taskcore.schedules.periodic import is_timer_job
 from ..worker import Route
 from . import store
 from .connections import overwrite

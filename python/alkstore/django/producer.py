@@ -15,13 +15,12 @@ from django.utils import timezone
 
 from ..calls import Call
 from ..calls.arguments import seconds, split_tenant
-from ..runner.batches import Tree
-from ..runner.continuation import Continuation
-from ..runner.debounce import DEBOUNCE_OPTIONS
-from ..runner.declarations import QUEUE_ARGUMENTS
-from ..runner.middleware import TaskContext
-from ..runner.producer import Declared, Enqueueing, PreparedCall, Producer, enqueue_step
 from ..store import Store, StoreCalls
+from ..taskcore.declarations import DEBOUNCE_OPTIONS, QUEUE_ARGUMENTS
+from ..taskcore.enqueue.batches import Tree
+from ..taskcore.enqueue.continuation import Continuation
+from ..taskcore.enqueue.producer import Declared, Enqueueing, PreparedCall, Producer, enqueue_step
+from ..taskcore.execution.middleware import TaskContext
 from . import store
 from .connections import overwrite
 from .database import alias

@@ -23,17 +23,17 @@ from django.db import DEFAULT_DB_ALIAS, connections
 
 from ..engines.adapters import SQLITE
 from ..job import JobHandle, is_async
-from ..runner.attempts import call_timeout_s
-from ..runner.dead_jobs import hook_function, is_notice
-from ..runner.description import Application
-from ..runner.grants import naming_grants
-from ..runner.middleware import is_async_middleware
 from ..runner.options import Options
-from ..runner.periodic import is_timer_job, run_timer_job
-from ..runner.settings import SignalNotices
-from ..runner.threads import call_sync
 from ..store import Store, open
 from ..target import display_name
+from ..taskcore.deploy.description import Application
+from ..taskcore.deploy.grants import naming_grants
+from ..taskcore.deploy.settings import SignalNotices
+from ..taskcore.execution.attempts import call_timeout_s
+from ..taskcore.execution.dead_jobs import hook_function, is_notice
+from ..taskcore.execution.middleware import is_async_middleware
+from ..taskcore.execution.threads import call_sync
+from ..taskcore.schedules.periodic import is_timer_job, run_timer_job
 from ..worker import Route
 from ..worker.loggers import escape_loggers
 from . import store

@@ -9,7 +9,7 @@ from typing import Any
 from ..calls.arguments import short_repr, split_tenant
 from ..errors import is_missing_privilege
 from ..job import Fail
-from ..runner.attempts import name_in
+from ..taskcore.execution.attempts import name_in
 from . import store
 from .connections import overwrite
 from .declarations import declared_history, declared_task

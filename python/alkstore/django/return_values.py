@@ -11,7 +11,7 @@ from typing import Any, cast
 from weakref import WeakKeyDictionary
 
 from ..job import JobHandle
-from ..runner.results import AttemptResult
+from ..taskcore.execution.results import AttemptResult
 from .framework import normalize_json
 from .history import covers, declares_history, stored_history
 from .job_store import JoiningStore

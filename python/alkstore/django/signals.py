@@ -11,7 +11,7 @@ from typing import Any
 from asgiref.sync import async_to_sync, iscoroutinefunction
 from django.dispatch import Signal
 
-from ..runner.attempts import log
+from ..taskcore.execution.attempts import log
 from . import framework
 from .backport import outdated_version
 

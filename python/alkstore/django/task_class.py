@@ -18,11 +18,11 @@ from ..calls.status import Counts, Status
 from ..errors import InvalidOption
 from ..job import Attempt, JobRecord, Progress
 from ..queue import Queue
-from ..runner.batches import BaseBatch
-from ..runner.calendars import Cron, Daily
-from ..runner.declarations import QUEUE_ARGUMENTS, job_options, queue_of
-from ..runner.keyed_schedules import TaskSchedule, check_no_delay
-from ..runner.producer import PreparedCall
+from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, queue_of
+from ..taskcore.enqueue.batches import BaseBatch
+from ..taskcore.enqueue.producer import PreparedCall
+from ..taskcore.schedules.calendars import Cron, Daily
+from ..taskcore.schedules.keyed_schedules import TaskSchedule, check_no_delay
 from . import results, store, waiting
 from .backport import RefusesOldDecorator
 from .execution import copy_task

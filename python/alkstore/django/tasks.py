@@ -13,26 +13,22 @@ from django.core.exceptions import ImproperlyConfigured
 
 from ..calls.arguments import Duration
 from ..job import JobHandle, is_async
-from ..runner.attempts import current_job
-from ..runner.calendars import Cron, Daily, Schedule, validate_schedule
-from ..runner.continuation import Continuation
-from ..runner.dead_jobs import (
+from ..taskcore.declarations import check_keep_result, check_periodic_call, exception_classes
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.enqueue.continuation import Continuation
+from ..taskcore.enqueue.producer import PreparedCall
+from ..taskcore.execution.attempts import current_job
+from ..taskcore.execution.dead_jobs import (
     OMITTED,
     DeadJob,
     dead_hook,
     hook_function,
     is_notice,
 )
-from ..runner.declarations import (
-    PeriodicTask,
-    check_keep_result,
-    check_periodic_call,
-    exception_classes,
-)
-from ..runner.keyed_schedules import TaskSchedule
-from ..runner.middleware import TaskContext
-from ..runner.producer import PreparedCall
-from ..runner.settings import QueueSettings
+from ..taskcore.execution.middleware import TaskContext
+from ..taskcore.schedules.calendars import Cron, Daily, Schedule, validate_schedule
+from ..taskcore.schedules.keyed_schedules import TaskSchedule
+from ..taskcore.schedules.schedule_rows import PeriodicTask
 from . import immediate, results
 from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
@@ -285,7 +281,10 @@ def run(job: JobHandle[Any]) -> None:
 
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
-    from ..runner.periodic import is_timer_job, run_timer_job  # producers do not need them
+    from ..taskcore.schedules.periodic import (  # producers do not need them
+        is_timer_job,
+        run_timer_job,
+    )
 
     if is_timer_job(job):
         run_timer_job(job)

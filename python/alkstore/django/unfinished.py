@@ -12,9 +12,9 @@ from typing import Any
 from django.db import connections
 
 from ..job import Fail, JobHandle, check_result
-from ..runner.attempts import attempt
-from ..runner.dead_jobs import HOOK_NAME, DeadJob, read_dead_job, verify_notice
-from ..runner.declarations import call_signature
+from ..taskcore.declarations import call_signature
+from ..taskcore.execution.attempts import attempt
+from ..taskcore.execution.dead_jobs import HOOK_NAME, DeadJob, read_dead_job, verify_notice
 from . import store
 from .database import fresh_connections
 from .declarations import declared_task

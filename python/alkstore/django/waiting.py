@@ -10,14 +10,14 @@ from django.db.transaction import TransactionManagementError
 
 from ..calls.arguments import Duration, integer
 from ..calls.status import Status
-from ..runner import waiting
+from ..consume import waiting
 from . import store
 from .database import alias
 from .stored_job import read_status
 
 
 def wait(queue: str | None, job_id: int, timeout_s: Duration | None) -> Status[Any]:
-    """Like `runner.waiting.wait`. In a transaction, the job must have ended already."""
+    """Like `consume.waiting.wait`. In a transaction, the job must have ended already."""
     ended = _read_in_transaction(queue, job_id, timeout_s)
     return ended or waiting.wait(store, queue, job_id, timeout_s)
 

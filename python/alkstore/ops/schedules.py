@@ -8,9 +8,9 @@ from zoneinfo import ZoneInfo
 
 from ..errors import AlkstoreError, InvalidOption
 from ..job import Fired
-from ..runner.calendars import Calendar, Cron, Daily, interval_s, latest_run, runs_after
-from ..runner.schedule_rows import Declaration
 from ..store import Store
+from ..taskcore.schedules.calendars import Calendar, Cron, Daily, interval_s, latest_run, runs_after
+from ..taskcore.schedules.schedule_rows import Declaration
 from .views import NEXT_RUNS, Row, Views
 
 _END_OF_TIME = 253402214400  # 9999-12-31, after which a local time may not be representable

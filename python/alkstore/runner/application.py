@@ -12,14 +12,14 @@ from typing import TYPE_CHECKING, Any
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..stop import StopToken, UntilStopped
+from ..taskcore.deploy.description import Application as Application
+from ..taskcore.deploy.description import FindRoute as FindRoute
+from ..taskcore.deploy.grants import NO_SCHEDULER
+from ..taskcore.deploy.restorer import restoring
+from ..taskcore.deploy.shard_outage import in_background, may_start_early
+from ..taskcore.deploy.startup import Startup
+from ..taskcore.schedules.periodic import fire_once, maintaining, run_scheduler
 from ..worker import HandlerLookup, Worker
-from .description import Application as Application
-from .description import FindRoute as FindRoute
-from .grants import NO_SCHEDULER
-from .periodic import fire_once, maintaining, run_scheduler
-from .restorer import restoring
-from .shard_outage import in_background, may_start_early
-from .startup import Startup
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop

@@ -16,6 +16,7 @@ from ..calls.arguments import split_tenant
 from ..errors import AlkstoreError, StoreClosed
 from ..loops import replaces_default_loop
 from ..stop import StopToken, stop_on_signals
+from ..taskcore.deploy.shard_outage import is_partial_outage
 from ..worker import Worker
 from ..worker.loggers import escape_controls
 from . import reload
@@ -23,7 +24,6 @@ from .application import Application, AppWorker, FindRoute
 from .http import serving
 from .logs import configure_logging
 from .options import Options, flush_each_line
-from .shard_outage import is_partial_outage
 from .termination import fork_if_process_1, limit_wait_at_exit, restoring_signals
 
 log = logging.getLogger("alkstore")

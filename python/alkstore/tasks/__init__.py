@@ -21,11 +21,11 @@ except ImportError as error:
         f'alkstore.tasks requires pydantic 2: run pip install "pydantic>=2.14" ({error})'
     ) from error
 
-from ..runner.attempts import current_job
-from ..runner.calendars import Cron, Daily
-from ..runner.dead_jobs import DeadJob
-from ..runner.keyed_schedules import TaskSchedule
-from ..runner.middleware import TaskContext
+from ..taskcore.execution.attempts import current_job
+from ..taskcore.execution.dead_jobs import DeadJob
+from ..taskcore.execution.middleware import TaskContext
+from ..taskcore.schedules.calendars import Cron, Daily
+from ..taskcore.schedules.keyed_schedules import TaskSchedule
 from .app import App
 from .batches import Batch, PreparedCall
 from .task import Task

@@ -27,14 +27,10 @@ from ..calls.arguments import Duration, at_least, public_name, seconds, short_re
 from ..calls.transaction import AsyncTx, SyncTx
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit, validate_handler
-from ..runner.attempts import current_job
-from ..runner.batches import Tree
-from ..runner.calendars import Cron, Daily, validate_schedule
-from ..runner.continuation import Continuation
-from ..runner.dead_jobs import OMITTED, DeadJob, dead_hook
-from ..runner.declarations import (
+from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
+from ..target import Target, is_postgres
+from ..taskcore.declarations import (
     QUEUE_ARGUMENTS,
-    PeriodicTask,
     check_keep_result,
     check_periodic_call,
     describe_limited,
@@ -44,10 +40,14 @@ from ..runner.declarations import (
     limit_name,
     queue_limit,
 )
-from ..runner.middleware import Middleware, lifespan_function, validate_middleware
-from ..runner.settings import QueueSettings
-from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
-from ..target import Target, is_postgres
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.enqueue.batches import Tree
+from ..taskcore.enqueue.continuation import Continuation
+from ..taskcore.execution.attempts import current_job
+from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
+from ..taskcore.execution.middleware import Middleware, lifespan_function, validate_middleware
+from ..taskcore.schedules.calendars import Cron, Daily, validate_schedule
+from ..taskcore.schedules.schedule_rows import PeriodicTask
 from .arguments import Parameters, ReturnValue
 from .batches import PreparedCall
 from .database import Database
@@ -158,7 +158,7 @@ class App:
         if not _boolean("inline", value):
             self._database.inline = None
         elif not self.inline:
-            from ..runner.inline import Inline, Tasks
+            from ..taskcore.inline import Inline, Tasks
 
             def describe() -> Tasks:
                 return Tasks(self._router(), self._served(None), self._settings, self._lifespan)
@@ -502,8 +502,8 @@ class App:
 
     def _application(self) -> Application:
         """Describe the app to a worker."""
-        from ..runner.description import Application
-        from ..runner.grants import naming_grants
+        from ..taskcore.deploy.description import Application
+        from ..taskcore.deploy.grants import naming_grants
 
         if not self._definitions:
             raise InvalidOption(

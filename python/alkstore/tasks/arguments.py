@@ -30,7 +30,7 @@ from pydantic import (
 
 from ..calls.arguments import RawJson, is_storable, short_repr
 from ..errors import InvalidPayload
-from ..runner.declarations import call_signature
+from ..taskcore.declarations import call_signature
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
 _RETURN = "return"  # no parameter can have this name

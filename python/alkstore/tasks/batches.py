@@ -4,8 +4,8 @@ from __future__ import annotations
 
 from typing import ParamSpec
 
-from ..runner.batches import BaseBatch, Tree
-from ..runner.producer import PreparedCall as PreparedCall
+from ..taskcore.enqueue.batches import BaseBatch, Tree
+from ..taskcore.enqueue.producer import PreparedCall as PreparedCall
 
 P = ParamSpec("P")
 

@@ -17,7 +17,7 @@ from ..store import Store, open
 from ..target import Target, is_postgres
 
 if TYPE_CHECKING:
-    from ..runner.inline import Inline
+    from ..taskcore.inline import Inline
 
 _MAIN, _DETACHED = "main", "detached"
 

@@ -11,7 +11,8 @@ from typing import Any, TypeAlias
 
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, check_result, is_async
-from ..runner.attempts import (
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.execution.attempts import (
     attempt,
     attempt_context,
     call_timeout_s,
@@ -20,7 +21,7 @@ from ..runner.attempts import (
     unknown_task,
     wait_for_deploy,
 )
-from ..runner.dead_jobs import (
+from ..taskcore.execution.dead_jobs import (
     HOOK_NAME,
     FindSignature,
     hook_function,
@@ -28,11 +29,10 @@ from ..runner.dead_jobs import (
     read_dead_job,
     verify_notice,
 )
-from ..runner.middleware import applied, applied_async, is_async_middleware
-from ..runner.periodic import is_timer_job, run_timer_job
-from ..runner.results import AttemptResult, restoring_children
-from ..runner.settings import QueueSettings
-from ..runner.threads import call_sync
+from ..taskcore.execution.middleware import applied, applied_async, is_async_middleware
+from ..taskcore.execution.results import AttemptResult, restoring_children
+from ..taskcore.execution.threads import call_sync
+from ..taskcore.schedules.periodic import is_timer_job, run_timer_job
 from ..worker import Route
 from ..worker.executors.coroutines import in_task_thread
 from .arguments import WrongType

@@ -12,7 +12,7 @@ from contextlib import suppress
 from functools import cache, wraps
 from typing import Any
 
-from ..runner.attempts import running_job
+from ..taskcore.execution.attempts import running_job
 
 
 def check_django_connections() -> None:

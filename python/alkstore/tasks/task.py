@@ -31,13 +31,13 @@ from typing_extensions import TypeVar
 from ..calls.arguments import Duration
 from ..calls.status import Counts, Status
 from ..calls.transaction import AsyncTx, SyncTx
+from ..consume import waiting
 from ..errors import InvalidOption
 from ..job import Attempt, JobRecord, Progress
-from ..runner import waiting
-from ..runner.calendars import Cron, Daily
-from ..runner.keyed_schedules import TaskSchedule
-from ..runner.producer import Declared, PreparedCall, Producer, QueueFinder
-from ..runner.results import restored
+from ..taskcore.enqueue.producer import Declared, PreparedCall, Producer, QueueFinder
+from ..taskcore.execution.results import restored
+from ..taskcore.schedules.calendars import Cron, Daily
+from ..taskcore.schedules.keyed_schedules import TaskSchedule
 from .arguments import Parameters, ReturnValue
 from .batches import Batch
 from .database import Database

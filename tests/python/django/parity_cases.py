@@ -26,7 +26,7 @@ from alkstore.django.framework import task_enqueued
 from alkstore.django.task_class import DjangoOptions
 from alkstore.django.tasks import AlkstoreTask, acontinue_with, continue_with, task_options
 from alkstore.django.testing import run_tasks
-from alkstore.runner.schedule_rows import reading
+from alkstore.taskcore.schedules.schedule_rows import reading
 from alkstore.tasks import App, Task
 from alkstore.tasks.app import TaskOptions
 from alkstore.tasks.task import CallOptions

@@ -9,9 +9,9 @@ import pytest
 from alkstore import web
 from alkstore.ops import views
 from alkstore.ops.connections import connect_views
-from alkstore.runner.calendars import Cron
-from alkstore.runner.declarations import PeriodicTask
-from alkstore.runner.periodic import register
+from alkstore.taskcore.schedules.calendars import Cron
+from alkstore.taskcore.schedules.periodic import register
+from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
 from alkstore.tasks import App
 from alkstore.web import pages
 from tests.python.helpers.clock import START

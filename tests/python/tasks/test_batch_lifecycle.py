@@ -15,8 +15,7 @@ import pytest
 import sqlalchemy
 
 from alkstore import Busy, InvalidOption, InvalidPayload, Progress
-from alkstore.calls import batches, payloads
-from alkstore.runner import bulk
+from alkstore.calls import batches, bulk, payloads
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued
 from tests.harness import releases

@@ -8,8 +8,7 @@ import psycopg
 import pytest
 
 from alkstore import InvalidOption, InvalidPayload, Unavailable
-from alkstore.calls import payloads, postgres, run_script
-from alkstore.runner import bulk
+from alkstore.calls import bulk, payloads, postgres, run_script
 from alkstore.tasks import App
 from alkstore.testing import enqueued
 from tests.harness.proxy import Proxy

@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from alkstore import InvalidOption, Retry
-from alkstore.runner.attempts import attempt
+from alkstore.taskcore.execution.attempts import attempt
 from tests.python.tasks.test_middleware import tracing
 
 __all__ = ["tracing"]  # a fixture

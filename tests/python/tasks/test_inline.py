@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 from alkstore import Fail, InvalidOption, Snooze
-from alkstore.runner.direct import claim_ignoring_limits
+from alkstore.taskcore.inline.direct import claim_ignoring_limits
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued, use_database
 from tests.python.helpers.clock import Clock
@@ -106,7 +106,7 @@ def test_an_older_job_survives_a_slow_pass_over_the_backlog(app, note, installed
         clock.advance(10)
         return claim_ignoring_limits(*args)
 
-    with mock.patch("alkstore.runner.inline.jobs.claim_ignoring_limits", claim_slowly):
+    with mock.patch("alkstore.taskcore.inline.jobs.claim_ignoring_limits", claim_slowly):
         note.enqueue("new")
     job = queue.get_job(old)
     assert (job.state, job.attempts - job.released) == ("pending", 0)
@@ -136,7 +136,7 @@ def test_inner_calls_claim_each_job_of_a_bulk_enqueue_once(app, ran, note):
 
 
 def test_an_endless_chain_is_stopped(app, ran, monkeypatch):
-    monkeypatch.setattr("alkstore.runner.inline.mode._MAX_GENERATIONS", 30)
+    monkeypatch.setattr("alkstore.taskcore.inline.mode._MAX_GENERATIONS", 30)
 
     @app.task
     def poll():

@@ -13,8 +13,8 @@ import pytest
 
 import alkstore
 from alkstore import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
-from alkstore.runner import periodic, schedule_rows, upkeep
-from alkstore.runner.periodic import maintain, stored_schedules
+from alkstore.taskcore.schedules import periodic, schedule_rows, upkeep
+from alkstore.taskcore.schedules.periodic import maintain, stored_schedules
 from alkstore.tasks import App, Cron, Daily, TaskSchedule, current_job
 from alkstore.testing import enqueued
 from tests.harness.releases import unpacked

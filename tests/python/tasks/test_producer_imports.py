@@ -62,24 +62,24 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     assert done.returncode == 0, done.stderr
     prefixes = ("alkstore.worker", "alkstore.runner.", "alkstore.tasks.execution")
     optional = {f"alkstore.runner.{name}" for name in ("atomic", "results", "waiting")}
-    optional.add("alkstore.runner.tracing")
+    optional.add("alkstore.taskcore.execution.tracing")
     assert sorted(
         name for name in {*done.stdout.split()} - optional if name.startswith(prefixes)
     ) == [
-        "alkstore.runner.attempts",
-        "alkstore.runner.batches",
-        "alkstore.runner.bulk",
-        "alkstore.runner.calendars",
-        "alkstore.runner.continuation",
-        "alkstore.runner.cron_syntax",
-        "alkstore.runner.dead_jobs",
-        "alkstore.runner.debounce",
-        "alkstore.runner.declarations",
-        "alkstore.runner.keyed_schedules",
-        "alkstore.runner.middleware",
-        "alkstore.runner.planning",
-        "alkstore.runner.producer",
-        "alkstore.runner.schedule_query",
-        "alkstore.runner.schedule_rows",
-        "alkstore.runner.settings",
+        "alkstore.taskcore.execution.attempts",
+        "alkstore.taskcore.enqueue.batches",
+        "alkstore.calls.bulk",
+        "alkstore.taskcore.schedules.calendars",
+        "alkstore.taskcore.enqueue.continuation",
+        "alkstore.taskcore.schedules.cron_syntax",
+        "alkstore.taskcore.execution.dead_jobs",
+        "alkstore.taskcore.enqueue.debounce",
+        "alkstore.taskcore.declarations",
+        "alkstore.taskcore.schedules.keyed_schedules",
+        "alkstore.taskcore.execution.middleware",
+        "alkstore.taskcore.schedules.planning",
+        "alkstore.taskcore.enqueue.producer",
+        "alkstore.calls.schedule_query",
+        "alkstore.taskcore.schedules.schedule_rows",
+        "alkstore.taskcore.deploy.settings",
     ]

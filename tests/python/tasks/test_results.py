@@ -13,7 +13,7 @@ from decimal import Decimal
 import pytest
 
 from alkstore import AlkstoreError, Busy, Counts, InvalidOption, InvalidPayload, RawJson, Retry
-from alkstore.runner.results import MAX_RESULT_BYTES, AttemptResult
+from alkstore.taskcore.execution.results import MAX_RESULT_BYTES, AttemptResult
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain
 
@@ -119,7 +119,7 @@ def test_history_that_is_turned_off_during_the_task_is_logged(engine_app, caplog
 SLOW_TO_STORE = """
 import asyncio, time
 from alkstore import Busy
-from alkstore.runner.results import AttemptResult
+from alkstore.taskcore.execution.results import AttemptResult
 from alkstore.tasks import App
 
 app = App({target!r})

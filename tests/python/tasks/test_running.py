@@ -13,7 +13,7 @@ import pytest
 from pydantic import TypeAdapter, ValidationError
 
 from alkstore import RawJson, Retry
-from alkstore.runner.periodic import stored_schedules
+from alkstore.taskcore.schedules.periodic import stored_schedules
 from alkstore.tasks import App, current_job
 from alkstore.testing import _Jobs, adrain, drain
 from tests.python.helpers.clock import Clock

@@ -27,8 +27,8 @@ from ...ops.schedules import (
 from ...ops.timestamps import timestamp
 from ...ops.views import Row
 from ...runner.durations import duration
-from ...runner.periodic import maintaining, run_scheduler
 from ...stop import StopToken
+from ...taskcore.schedules.periodic import maintaining, run_scheduler
 from ..arguments import (
     TENANT_HELP,
     Subparsers,

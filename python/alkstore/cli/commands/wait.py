@@ -10,11 +10,11 @@ from typing import Any
 
 from ...calls.arguments import RawJson, unix_seconds
 from ...calls.status import Status
+from ...consume.waiting import wait
 from ...ops.formatting import decode_escapes, json_line, printable
 from ...ops.job_batches import BATCH_COUNTS
 from ...ops.views import Row
 from ...runner.durations import duration
-from ...runner.waiting import wait
 from ..arguments import (
     Subparsers,
     add_command,

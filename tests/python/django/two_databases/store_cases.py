@@ -17,8 +17,9 @@ from django.test import TestCase, TransactionTestCase
 from alkstore import AlkstoreError, TransactionAborted, Unavailable
 from alkstore.django import store
 from alkstore.django.database import alias, fresh_connections, target
-from alkstore.runner.calendars import Daily
-from alkstore.runner.periodic import PeriodicTask, register, run_timer_job, stored_schedules
+from alkstore.taskcore.schedules.calendars import Daily
+from alkstore.taskcore.schedules.periodic import register, run_timer_job, stored_schedules
+from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
 from alkstore.testing import enqueued
 
 from .models import Note

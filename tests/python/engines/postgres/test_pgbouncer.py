@@ -14,9 +14,10 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle
-from alkstore.runner.periodic import PeriodicTask, maintain, register, stored_schedules
-from alkstore.runner.restorer import Restorer
-from alkstore.runner.startup import Startup
+from alkstore.taskcore.deploy.restorer import Restorer
+from alkstore.taskcore.deploy.startup import Startup
+from alkstore.taskcore.schedules.periodic import maintain, register, stored_schedules
+from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
 from alkstore.tasks import App, Cron
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer

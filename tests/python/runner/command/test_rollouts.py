@@ -4,7 +4,7 @@ from contextlib import ExitStack
 
 import pytest
 
-from alkstore.runner.periodic import stored_schedules
+from alkstore.taskcore.schedules.periodic import stored_schedules
 from tests.harness.releases import unpacked
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import Project
@@ -16,7 +16,7 @@ import contextlib
 from alkstore.tasks import App
 
 with contextlib.suppress(ImportError):  # an earlier release
-    from alkstore.runner import restorer
+    from alkstore.taskcore.deploy import restorer
     restorer._CHECK_S = 0.1
 
 app = App(name="shop")

@@ -15,7 +15,7 @@ import pytest
 import alkstore
 from alkstore import web
 from alkstore.calls import postgres
-from alkstore.runner.schedule_query import next_run_query
+from alkstore.calls.schedule_query import next_run_query
 from alkstore.tasks import App, Cron
 from tests.harness.features import SKIP_IDS, data_preserved
 from tests.harness.releases import ROOT, releases

@@ -1,0 +1,166 @@
+"""The statements that enqueue many jobs with their own options, and link them to their parents.
+
+On PostgreSQL a call of `enqueue` costs several times as much as a job in `enqueue_batch`, so
+consecutive jobs with equal arguments, called a run, share one call of `enqueue_batch`.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from collections import defaultdict
+from collections.abc import Callable, Mapping, Sequence
+from itertools import chain
+from typing import TypeAlias
+
+from ..errors import InvalidPayload
+from . import Call, Calls, Rows, Script, postgres, sqlite
+from .payloads import byte_size, check_batch_size, with_checks
+
+# For each job: the queue and options by their names in `enqueue`, and the payload as JSON text.
+# The text is valid and has no line break, because it was encoded from a dict.
+Jobs: TypeAlias = Sequence[tuple[Mapping[str, int | str], str]]
+
+MAX_CALLS = 2_000_000  # these many prepared calls take about a gigabyte
+# Up to this size, reordering saves little, and tests may expect `enqueued()` in the calls' order.
+_MAX_ASCENDING = 100
+
+
+def check_calls(count: int, size: int) -> None:
+    check_batch_size(size)
+    if count > MAX_CALLS:
+        raise InvalidPayload(f"invalid_payload: more than {MAX_CALLS} jobs: send smaller batches")
+
+
+def enqueue_each(calls: Calls, jobs: Jobs) -> Call[list[int]]:
+    """Return the new IDs in the order of `jobs`. They ascend within each queue."""
+    if calls.SINGLE_WRITER:
+        return _sqlite_each(jobs)
+    runs = _runs(jobs, by_queue=len(jobs) > _MAX_ASCENDING)
+
+    def read(rows: Rows) -> list[int]:
+        job_ids = [0] * len(jobs)
+        for position, (job_id,) in zip(chain.from_iterable(runs), rows, strict=True):
+            job_ids[position] = job_id
+        return job_ids
+
+    return _checked(postgres, *_postgres_query(jobs, runs), jobs, read)
+
+
+def enqueue_tree(calls: Calls, jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
+    """Enqueue each job as a child of the earlier job at its position in `parents`.
+
+    This is one statement on PostgreSQL, and needs a transaction on SQLite. All IDs ascend, because
+    a parent reads the results of its children in the order of their IDs.
+    """
+    return (_sqlite_tree if calls.SINGLE_WRITER else _postgres_tree)(jobs, parents)
+
+
+def _runs(jobs: Jobs, *, by_queue: bool) -> list[list[int]]:
+    """Return the positions in each run. With `by_queue`, a job of another queue ends no run."""
+    runs: list[list[int]] = []
+    latest: dict[object, list[int]] = {}
+    for position, (arguments, _) in enumerate(jobs):
+        key = arguments["queue"] if by_queue else None
+        if (run := latest.get(key)) is None or jobs[run[0]][0] != arguments:
+            latest[key] = run = []
+            runs.append(run)
+        run.append(position)
+    if 2 * len(runs) > len(jobs):  # `enqueue` is cheaper than a batch of one job
+        return [[position] for position in range(len(jobs))]
+    return runs
+
+
+def _postgres_query(jobs: Jobs, runs: list[list[int]]) -> tuple[str, list[str]]:
+    """Return a query that enqueues the runs in order and yields the IDs, and its values."""
+    arguments = [jobs[run[0]][0] for run in runs]
+    if len(runs) == len(jobs):
+        function, payload, lines = "enqueue", "payload", [text for _, text in jobs]
+    else:
+        function, payload = "enqueue_batch", "payloads"
+        lines = [f"[{','.join([jobs[at][1] for at in run])}]" for run in runs]
+    names = sorted({name for each in arguments for name in each})
+    columns = [f"{n} {'text' if n in postgres._TEXT_ARGUMENTS else 'bigint'}" for n in names]
+    names.append(payload)
+    call = postgres._function(function, *names)
+    call = re.sub(r"\$(\d+)", lambda n: f"j.{names[int(n[1]) - 1]}", call)
+    # The payloads are sent as lines, because the server would parse them twice more inside $1.
+    sql = f"""
+        SELECT {call}
+        FROM ROWS FROM (
+            json_to_recordset($1::text::json) AS ({", ".join(columns)}),
+            string_to_table($2::text, chr(10))) WITH ORDINALITY j ({", ".join(names)})
+        ORDER BY j.ordinality"""
+    return sql, [json.dumps(arguments, ensure_ascii=False), "\n".join(lines)]
+
+
+def _postgres_tree(jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
+    enqueue, values = _postgres_query(jobs, _runs(jobs, by_queue=False))
+    children = defaultdict(list)
+    for number, ((arguments, _), parent) in enumerate(zip(jobs, parents, strict=True), 1):
+        if parent is not None:
+            children[parent, arguments["queue"]].append(str(number))
+    links = [
+        {
+            "queue": jobs[parent][0]["queue"],
+            "parent": parent + 1,
+            "child_queue": queue,
+            "children": f"{{{','.join(numbers)}}}",
+        }
+        for (parent, queue), numbers in children.items()
+    ]
+    # One array holds the IDs. With rows, the planner might choose a quadratic join, or spend 100 ms
+    # on JIT compilation. The WHERE clause is always true, and only makes add_children run.
+    sql = f"""
+        WITH added AS MATERIALIZED (SELECT ARRAY({enqueue}) AS ids)
+        SELECT unnest(ids) FROM added
+        WHERE (
+            SELECT count(alkstore.add_children(
+                b.queue, (SELECT ids FROM added)[b.parent], b.child_queue,
+                ARRAY(SELECT (SELECT ids FROM added)[unnest(b.children)])))
+            FROM json_to_recordset($3::text::json)
+                AS b (queue text, parent integer, child_queue text, children integer[])) >= 0"""
+    values.append(json.dumps(links, ensure_ascii=False))
+    return _checked(postgres, sql, values, jobs, _sorted_ids)
+
+
+def _sqlite_each(jobs: Jobs) -> Call[list[int]]:
+    rows = [{**arguments, "payload": text} for arguments, text in jobs]
+    names = sorted({name for row in rows for name in row})
+    values = ", ".join(f"json_extract(value, '$.{name}')" for name in names)
+    sql = f"""
+        INSERT INTO alkstore_enqueue({", ".join(names)})
+        SELECT {values} FROM json_each(?) ORDER BY key RETURNING job_id"""
+    return _checked(sqlite, sql, [json.dumps(rows, ensure_ascii=False)], jobs, _sorted_ids)
+
+
+def _sqlite_tree(jobs: Jobs, parents: Sequence[int | None]) -> Call[list[int]]:
+    enqueue_jobs = _sqlite_each(jobs)
+    sql = """
+        INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+        SELECT value ->> 0, value ->> 1, value ->> 2, value ->> 3 FROM json_each(?)"""
+
+    def script() -> Script[list[int]]:
+        ids = yield from enqueue_jobs.as_script()
+        links = [
+            (jobs[at][0]["queue"], ids[at], arguments["queue"], job_id)
+            for (arguments, _), job_id, at in zip(jobs, ids, parents, strict=True)
+            if at is not None
+        ]
+        yield Call(sql, (json.dumps(links),), list)
+        return ids
+
+    return enqueue_jobs._replace(script=script)
+
+
+def _checked(
+    calls: Calls, sql: str, values: list[str], jobs: Jobs, read: Callable[[Rows], list[int]]
+) -> Call[list[int]]:
+    """Describe a statement, with checks of its size and of each payload's."""
+    check_batch_size(sum(map(byte_size, values)))
+    texts = [text for _, text in jobs]
+    return with_checks(Call(sql, tuple(values), read), texts, calls.payload_limit)
+
+
+def _sorted_ids(rows: Rows) -> list[int]:
+    return sorted(job_id for (job_id,) in rows)

@@ -1,0 +1,32 @@
+"""What an `App` or a Django project tells the runner about itself."""
+
+from __future__ import annotations
+
+from collections.abc import Callable, Mapping, Sequence
+from typing import Any, NamedTuple, TypeAlias
+
+from ...job import JobHandle, Limit
+from ...store import Store
+from ...worker import Route
+from ...worker.lifespan import Lifespan
+from ..schedules.schedule_rows import PeriodicTask
+from .settings import QueueSettings
+
+FindRoute: TypeAlias = Callable[[JobHandle[Any]], Route]
+
+
+class Application(NamedTuple):
+    """An application's database, tasks, periodic tasks, limits and queue settings."""
+
+    name: str  # identifies the schedules that the application owns
+    store: Store
+    queues: Sequence[str]
+    route: FindRoute  # finds a task by its name, so it also serves queues that are not declared
+    periodic: Sequence[PeriodicTask]
+    task_names: Sequence[str] = ()  # for the log
+    database: str = ""  # for the log, so without a password
+    limits: Mapping[str, Limit] = {}  # by the result of limit_name()
+    lists_all_queues: bool = False  # if so, a limit on any other queue causes a warning
+    has_default_name: bool = False  # such a name changes when the application's module moves
+    lifespan: Lifespan | None = None
+    settings: QueueSettings = QueueSettings()

@@ -1,0 +1,129 @@
+"""The running workers of an application, and the changes that they have made, as named locks.
+
+Each worker holds `alkstore-app:APP:worker:ID`, whose owner sorts by the worker's start.
+`alkstore-app:APP:change:ITEM` announces that a worker, and not an operator, has stored a value.
+It only has to last until the running workers have read it.
+"""
+
+from __future__ import annotations
+
+import hashlib
+import re
+import secrets
+import time
+from functools import partial
+from typing import NamedTuple
+
+from ...calls import Call, sqlite
+from ...engines.interface import Session
+from ...errors import Busy
+from ...store import Store
+
+_LEASE_S = 45
+_ANNOUNCEMENT_S = 600
+_MEMBER = re.compile(r"started=(\d+) id=(\w+) settings=(\w+) scheduler=([01])")
+
+
+def digest(value: object) -> str:
+    """Shorten a value so that it fits in the name or the owner of a lock."""
+    return hashlib.sha256(ascii(value).encode()).hexdigest()[:12]
+
+
+class Member(NamedTuple):
+    started: int  # microseconds on the database's clock
+    id: str
+    settings: str  # a digest of the declared limits and queue settings
+    has_scheduler: bool
+
+    def __str__(self) -> str:
+        return "started={} id={} settings={} scheduler={:d}".format(*self)
+
+
+class Roster:
+    """One worker's view of the others, as of the latest `read()`."""
+
+    def __init__(self, store: Store, application: str) -> None:
+        self._store = store
+        self._prefix = f"alkstore-app:{digest(application)}:"
+        self._id = secrets.token_hex(6)
+        self._lease = f"{self._prefix}worker:{self._id}"
+        self._own: Member | None = None
+        self._others: list[Member] = []
+        self._announced: dict[str, str] = {}  # owners by lock name, including expired locks
+
+    def read(self) -> None:
+        sql = "SELECT name, owner FROM alkstore.locks WHERE name > $1::text AND name < $2::text"
+        if self._store._calls is sqlite:
+            sql = "SELECT name, owner FROM alkstore_locks WHERE name > ? AND name < ?"
+        rows = self._store._engine.execute(Call(sql, (self._prefix, f"{self._prefix}~"), list))
+        self._others = []
+        for name, owner in rows:
+            if name.startswith(f"{self._prefix}change:"):
+                self._announced[name] = owner
+            elif name != self._lease and (found := _MEMBER.match(owner)):
+                self._others.append(Member(int(found[1]), found[2], found[3], found[4] == "1"))
+
+    def join(self, settings: str, has_scheduler: bool) -> None:
+        """Become the latest worker, even if the clock has gone back. This can be repeated."""
+        if self._own is None:
+            started = max([self._now_us(), *(other.started + 1 for other in self._others)])
+            self._own = Member(started, self._id, settings, has_scheduler)
+        self._store.acquire_lock(self._lease, str(self._own), _LEASE_S)
+
+    def _now_us(self) -> int:
+        if self._store._calls is sqlite:
+            return time.time_ns() // 1000
+        sql = "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint"
+        return self._store._engine.execute(Call(sql, (), lambda rows: int(rows[0][0])))
+
+    def renew(self) -> bool:
+        """Extend the lease. Returns False if it had expired, as the others' then may have."""
+        engine = self._store._engine
+        try:
+            return self._renew(engine)
+        except Busy:  # tasks may be using every pooled connection
+            with engine.session() as session:
+                return self._renew(session)
+
+    def _renew(self, session: Session) -> bool:
+        call = partial(
+            session.calls.boolean, name=self._lease, owner=str(self._own), ttl_s=_LEASE_S
+        )
+        if session.execute(call("renew_lock")):
+            return True
+        session.execute(call("acquire_lock"))
+        return False
+
+    def leave(self) -> None:
+        if self._own:
+            self._store.release_lock(self._lease, str(self._own))
+
+    def decides_schedules(self) -> bool:
+        """True if this is the latest of the workers that run a scheduler."""
+        assert self._own
+        return all(other < self._own for other in self._others if other.has_scheduler)
+
+    def decides_settings(self) -> bool:
+        """True if the latest worker declares the same. Its role may be unable to store them."""
+        assert self._own
+        return max([self._own, *self._others]).settings == self._own.settings
+
+    def announce(self, item: object, value: object) -> None:
+        """Call this before storing `value`, so that no crash leaves a change unannounced."""
+        name, owner = self._announcement(item), digest(value)
+        if (previous := self._announced.get(name, owner)) != owner:
+            self._store.release_lock(name, previous)
+        if self._own and self._others:
+            self._store.acquire_lock(name, owner, _ANNOUNCEMENT_S)
+        self._announced[name] = owner
+
+    def is_announced(self, item: object, value: object) -> bool:
+        """True if `value` is the last one that a worker has stored for `item`."""
+        return self._announced.get(self._announcement(item)) == digest(value)
+
+    def is_replaced(self, item: object, value: object) -> bool:
+        """True if the last value that a worker has stored for `item` is another one."""
+        return self._announced.get(self._announcement(item)) not in (None, digest(value))
+
+    def _announcement(self, item: object) -> str:
+        return f"{self._prefix}change:{digest(item)}"

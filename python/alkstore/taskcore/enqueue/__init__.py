@@ -1,0 +1,1 @@
+"""How calls of tasks become jobs, batches and continuations."""

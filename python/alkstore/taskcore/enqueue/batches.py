@@ -1,0 +1,222 @@
+"""Batches: enqueueing a parent job together with the children that it waits for."""
+
+from __future__ import annotations
+
+from collections import defaultdict
+from collections.abc import Iterable
+from contextlib import (
+    AsyncExitStack,
+    ExitStack,
+)
+from dataclasses import replace
+from functools import partial
+from typing import Any, Generic, ParamSpec
+
+from ...calls import Call, Execute, Operation, no_rows, run_script
+from ...calls.arguments import payload_text, short_repr, whole_seconds_or_none
+from ...calls.atomic import atomically
+from ...calls.bulk import check_calls, enqueue_tree
+from ...calls.methods import execute_in_tx
+from ...errors import InvalidOption, InvalidPayload
+from ...store import StoreCalls
+from ..declarations import DEBOUNCE_OPTIONS
+from .continuation import Continuation
+from .producer import Enqueueing, PreparedCall, Producer, Stores, shared_tx
+
+P = ParamSpec("P")
+
+# At a stricter level, a heartbeat or another child's continuation causes a serialization failure.
+_READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_rows)
+
+
+class BaseBatch(Generic[P]):
+    """A task and the calls that it is to wait for. Each task API adds its `enqueue()`."""
+
+    def __init__(self, parent: Producer, children: Iterable[PreparedCall]) -> None:
+        _check_parent(parent)
+        self._parent = parent
+        self._children, self._size = _checked_calls(children)
+
+    def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
+        """Return the batch as a call for `Task.after()`, to nest it in another batch."""
+        call = self._parent._prepare(args, kwargs)
+        return replace(call, _children=self._children, _size=self._size)
+
+
+class Tree:
+    """The jobs of some calls and of all their descendants. Parents precede their children."""
+
+    def __init__(
+        self, database: Stores, calls: Iterable[PreparedCall], after: Continuation | None = None
+    ) -> None:
+        self._database = database
+        self._after = after
+        self._tx: Any = None
+        self._job_ids: list[int] = []
+        self._tasks: list[Producer] = []
+        self._payloads: list[dict[str, Any]] = []
+        self._positions: dict[str, list[int]] = defaultdict(list)  # by task name, for middleware
+        pending = list(_checked_calls(calls)[0])
+        self._roots = len(pending)
+        self._parents: list[int | None] = [None] * len(pending)  # positions
+        tasks: dict[tuple[int, int], Producer] = {}  # most calls share their task and options
+        for position, call in enumerate(pending):  # the list grows, which avoids recursion
+            if (key := (id(call._task), id(call._changes))) not in tasks:
+                tasks[key] = self._admit(call._task._overridden(call._changes))
+            self._tasks.append(tasks[key])
+            self._payloads.append(call._payload)
+            self._positions[call._task.name].append(position)
+            pending += call._children
+            self._parents += [position] * len(call._children)
+
+    def _admit(self, task: Producer) -> Producer:
+        _check_no_deduplication(task)
+        if type(self._database) is not type(task._database):
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} belongs to the other task API: a batch cannot "
+                "mix Django's tasks with those of an App"
+            )
+        if not self._database.is_same(task._database):
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} belongs to an app with another database: all "
+                "jobs of a batch must be in the same one"
+            )
+        self._tx = shared_tx(self._tx, task._options)
+        if task.tenant is None and self._after and (tenant := self._after.tenant):
+            return task._overridden({"tenant": tenant})
+        return task
+
+    def enqueue(self) -> list[int]:
+        """Enqueue all jobs, and return the IDs of the outermost calls."""
+        store = self._database.store(self._tx)
+        with ExitStack() as stack:
+            contexts = [
+                stack.enter_context(tasks[0]._enqueueing(payloads, tasks))
+                for tasks, payloads in self._groups()
+            ]
+            roots = self._send(store, contexts)
+        if inline := self._database.inline:
+            inline.run(self._new_jobs(), self._tx)
+        return roots
+
+    async def aenqueue(self) -> list[int]:
+        store = await self._database.async_store(self._tx)
+        async with AsyncExitStack() as stack:
+            contexts = [
+                await stack.enter_async_context(tasks[0]._aenqueueing(payloads, tasks))
+                for tasks, payloads in self._groups()
+            ]
+            job_ids = await execute_in_tx(store, partial(self._describe, store, contexts))
+            roots = self._report(contexts, job_ids)
+        if inline := self._database.inline:
+            await inline.arun(self._new_jobs(), self._tx)
+        return roots
+
+    def _send(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> list[int]:
+        job_ids = execute_in_tx(store, partial(self._describe, store, contexts))
+        return self._report(contexts, job_ids)
+
+    def _new_jobs(self) -> list[tuple[str, int]]:
+        return [(self._tasks[at].queue, job_id) for at, job_id in enumerate(self._job_ids)]
+
+    def _groups(self) -> list[tuple[list[Producer], list[dict[str, Any]]]]:
+        return [
+            ([self._tasks[at] for at in positions], [self._payloads[at] for at in positions])
+            for positions in self._positions.values()
+        ]
+
+    def _report(self, contexts: list[Enqueueing], job_ids: list[int]) -> list[int]:
+        """Give the middleware the IDs of each task's jobs, and warn of escaped limits."""
+        self._job_ids = job_ids
+        if job_ids:
+            for positions, (_, own_ids) in zip(self._positions.values(), contexts, strict=True):
+                own_ids += [job_ids[position] for position in positions]
+        if job_ids and self._after:
+            for queue in {task.queue for task in self._tasks}:
+                self._after.warn_if_escaping(queue)
+        return job_ids[: self._roots]
+
+    def _describe(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> Operation[list[int]]:
+        if self._is_router(store):
+            raise InvalidOption(
+                "invalid_option: a batch needs a transaction, which the calls through a router do "
+                "not share: connect the app to a shard, or to a database without a router"
+            )
+        for positions, (payloads, _) in zip(self._positions.values(), contexts, strict=True):
+            for position, payload in zip(positions, payloads, strict=True):
+                self._payloads[position] = payload
+        calls, after, enqueue = store._calls, self._after, partial(self._enqueue_call, store)
+        queues = [task.queue for task in self._tasks[: self._roots]]
+        script = partial(after.script, calls, enqueue, queues) if after else enqueue(None).as_script
+        if self._tx is not None or (after is None and not calls.SINGLE_WRITER):
+            return atomically(calls, script, is_one_statement=after is None).within(self._tx)
+        sync_store: Any = store._sync_store
+
+        def in_own_transaction(execute: Execute) -> list[int]:
+            sets_isolation = not calls.SINGLE_WRITER and not self._is_in_transaction()
+            with sync_store.transaction() as tx:
+                if sets_isolation:
+                    execute(_READ_COMMITTED.within(tx))
+                return run_script(script(), execute, tx)
+
+        return in_own_transaction
+
+    def _is_router(self, store: StoreCalls[Any]) -> bool:
+        return store._engine.is_router
+
+    def _is_in_transaction(self) -> bool:
+        """True if the store's `transaction()` would only open a savepoint."""
+        return False
+
+    def _enqueue_call(self, store: StoreCalls[Any], outer_queue: str | None) -> Call[list[int]]:
+        """`outer_queue` is that of the existing parent that the outermost calls will be given."""
+        arguments = {task: task._job_arguments(store) for task in dict.fromkeys(self._tasks)}
+        jobs = []
+        for task, payload, parent in zip(self._tasks, self._payloads, self._parents, strict=True):
+            queue = outer_queue if parent is None else self._tasks[parent].queue
+            # Workers before 0.14.0 look for a parent only in these queues and the one named here.
+            is_found = queue in (None, task.queue) or queue in task._definition.app_queues
+            text = payload_text(payload if is_found else payload | {"parent_queue": queue})
+            jobs.append((arguments[task], text))
+        return enqueue_tree(store._calls, jobs, self._parents)
+
+
+def _checked_calls(
+    calls: Iterable[PreparedCall],
+) -> tuple[tuple[PreparedCall, ...], tuple[int, int]]:
+    """Return the calls and their `_size`. An oversized batch is not read further."""
+    if isinstance(calls, PreparedCall | BaseBatch):
+        raise TypeError("expected an iterable of calls from prepare(): put a single one in a list")
+    checked, jobs, size = [], 0, 0
+    for call in calls:
+        if not isinstance(call, PreparedCall):
+            raise InvalidPayload(
+                "invalid_payload: each item of a batch must come from a prepare() method, but one "
+                f"is {short_repr(call)}"
+            )
+        jobs += 1 + call._size[0]
+        size += len(payload_text(call._payload)) + call._size[1]
+        check_calls(jobs, size)
+        checked.append(call)
+    return tuple(checked), (jobs, size)
+
+
+def _check_no_deduplication(task: Producer) -> None:
+    for name in (*DEBOUNCE_OPTIONS, "unique_key"):
+        if name in task._options:
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} cannot have a {name} in a batch, because a "
+                "duplicate gets no job of its own: remove the option"
+            )
+
+
+def _check_parent(task: Producer) -> None:
+    _check_no_deduplication(task)
+    delay_s = whole_seconds_or_none("delay_s", task._options.get("delay_s"))
+    options = {**task._options, "delay_s": delay_s or None}
+    for name in ("delay_s", "run_at", "expires_s", "serial_key"):
+        if options.get(name) is not None:
+            raise InvalidOption(
+                f"invalid_option: task {task.name!r} cannot have {name} as the parent of a batch: "
+                "give the option to the children, or to a job that the parent enqueues"
+            )

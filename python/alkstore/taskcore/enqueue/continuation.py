@@ -1,0 +1,119 @@
+"""Continuations: acking a running job together with the enqueue of the jobs that follow it."""
+
+from __future__ import annotations
+
+import logging
+from collections import defaultdict
+from collections.abc import Callable, Mapping
+from dataclasses import dataclass
+from typing import Any
+
+from ...calls import Call, Calls, Script, no_rows
+from ...calls.arguments import short_repr, split_tenant, tenant_prefix
+from ...errors import InvalidOption
+from ...job import JobHandle, Limit
+
+log = logging.getLogger("alkstore.tasks")
+
+_CANCELLED = "the batch has been cancelled"  # the contract's message for add_children
+_ENQUEUE_LEASE_S = 86400  # outlasts any enqueue, and ends with the ack or a rollback
+
+
+@dataclass(frozen=True)
+class Continuation:
+    """A running job that is acked with the enqueue of new jobs, which then join its batch."""
+
+    job: JobHandle[Any]
+    inherit_tenant: bool | None
+    limits: Mapping[str, Limit]  # those that the app declares
+    warned: dict[str, object]  # the app's record of the queues whose limits a job has escaped
+
+    def __post_init__(self) -> None:
+        if not isinstance(self.inherit_tenant, bool | None):
+            raise InvalidOption(
+                "invalid_option: inherit_tenant must be True, False or None, not "
+                f"{short_repr(self.inherit_tenant)}"
+            )
+
+    @property
+    def tenant(self) -> str | None:
+        """The tenant of the new jobs that name none."""
+        return self.job.tenant if self.inherit_tenant else None
+
+    def script(
+        self, calls: Calls, describe: Callable[[str | None], Call[list[int]]], queues: list[str]
+    ) -> Script[list[int]]:
+        """Ack and enqueue. `queues` are those of the first jobs, which become the children."""
+        parent = yield calls.get_parent(self.job.queue, self.job.id)
+        enqueue = describe(parent and parent[0])  # validates the options before the ack
+        # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
+        # live child until the commit, which also adds the new ones.
+        # A dead parent accepts children only while it has a live one, so then the ack comes last.
+        ack = self.job._settle_call("ack")
+        acks_last = queues and parent and parent[2] == "dead"
+        acks_last = acks_last and (yield self.job._call("heartbeat", extend_s=_ENQUEUE_LEASE_S))
+        is_valid = acks_last or (yield ack)
+        # The handle alone cannot decide this, because its earlier call may have been rolled back.
+        if not is_valid and queues and self.job._settled_by:
+            raise RuntimeError(
+                f"job {self.job.id} cannot continue after its {self.job._settled_by}, so this "
+                "call enqueued nothing: pass all calls to a single continue_with(), which also "
+                "acks the job. An earlier call that raised Unavailable may have enqueued its jobs"
+            )
+        if not is_valid or not queues:
+            return []
+        if parent is None:
+            return (yield from enqueue.as_script())
+        parent_queue, parent_id, state = parent
+        if state == "cancelling":
+            return []
+        join = _join(calls, enqueue, queues, parent_queue, parent_id)
+        job_ids = yield from join if calls.SINGLE_WRITER else _unless_cancelled(join)
+        if acks_last:
+            yield ack
+        return job_ids
+
+    def warn_if_escaping(self, queue: str) -> None:
+        """Log, once for each queue, that a new job in it is outside the limit of this tenant."""
+        own_queue, tenant = split_tenant(self.job.queue)
+        if tenant is None or self.inherit_tenant is not None or split_tenant(queue)[1]:
+            return
+        prefix = tenant_prefix(queue)
+        declared = self.limits.get(prefix + tenant) or self.limits.get(prefix) or ()
+        is_limited = any(declared) or (self.job.limited and queue == own_queue)
+        if is_limited and self.warned.setdefault(queue, first := object()) is first:
+            log.warning(
+                "job %d of tenant %r continued with a job that has no tenant, so the tenant's "
+                "limit in queue %r does not apply to it: pass inherit_tenant=True to "
+                "continue_with(), or False if this is intended",
+                self.job.id,
+                tenant,
+                queue,
+            )
+
+
+def _join(
+    calls: Calls, enqueue: Call[list[int]], queues: list[str], parent_queue: str, parent_id: int
+) -> Script[list[int]]:
+    job_ids = yield from enqueue.as_script()
+    by_queue: dict[str, list[int | None]] = defaultdict(list)
+    for queue, job_id in zip(queues, job_ids, strict=False):
+        by_queue[queue].append(job_id)
+    for queue, child_ids in by_queue.items():
+        # This is false if the parent has started or been deleted. The new jobs still run.
+        yield calls.add_children(parent_queue, parent_id, queue, child_ids)
+    return job_ids
+
+
+def _unless_cancelled(join: Script[list[int]]) -> Script[list[int]]:
+    """Undo only the new jobs if the batch was cancelled after its state was read."""
+    yield Call("SAVEPOINT alkstore_continuation", (), no_rows)
+    try:
+        job_ids = yield from join
+    except InvalidOption as error:
+        if _CANCELLED not in str(error):
+            raise  # the transaction stays aborted, so the ack cannot commit without the jobs
+        yield Call("ROLLBACK TO alkstore_continuation", (), no_rows)
+        job_ids = []
+    yield Call("RELEASE alkstore_continuation", (), no_rows)
+    return job_ids

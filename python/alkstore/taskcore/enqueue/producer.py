@@ -1,0 +1,353 @@
+"""How both task APIs turn a call into a job: its payload, options and middleware."""
+
+from __future__ import annotations
+
+from collections.abc import (
+    AsyncIterator,
+    Container,
+    Iterable,
+    Iterator,
+    Mapping,
+    Sequence,
+)
+from contextlib import (
+    AbstractAsyncContextManager,
+    AbstractContextManager,
+    ExitStack,
+    asynccontextmanager,
+    contextmanager,
+    nullcontext,
+)
+from dataclasses import dataclass, field
+from functools import partial
+from typing import (
+    Any,
+    Protocol,
+    Self,
+    TypeAlias,
+)
+from uuid import UUID
+
+from ...calls.arguments import (
+    Duration,
+    payload_text,
+    public_name,
+    seconds,
+    short_repr,
+    split_tenant,
+)
+from ...calls.bulk import check_calls, enqueue_each
+from ...calls.methods import execute_in_tx
+from ...calls.transaction import AsyncTx, Tx
+from ...errors import InvalidOption, InvalidPayload
+from ...job import Limit
+from ...queue import Queue
+from ...store import Store, StoreCalls
+from ..declarations import DEBOUNCE_OPTIONS, check_expiry, check_tenant_limit, queue_of
+from ..execution.dead_jobs import mark_if_from_hook
+from ..execution.middleware import Middleware, TaskContext, applied, applied_async
+from ..schedules.keyed_schedules import KeyedSchedules
+from . import debounce
+
+Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
+
+
+class QueueFinder(Protocol):
+    def __call__(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]: ...
+
+
+class Stores(Protocol):
+    """The database that holds a task's jobs."""
+
+    inline: Any  # runs the new jobs in inline mode, and is None otherwise
+
+    def store(self, tx: object = None) -> Store: ...
+    async def async_store(self, tx: object = None) -> StoreCalls[AsyncTx]: ...
+    def is_same(self, other: Any) -> bool: ...
+
+
+@dataclass(frozen=True, kw_only=True)
+class Declared:
+    """What a task and the copies from its `using()` have in common."""
+
+    name: str
+    timeout_s: float | None
+    database: Stores
+    middleware: Sequence[Middleware]  # an App's own list, which can still grow
+    find_queue: QueueFinder
+    limits: Mapping[str, Limit]  # also an App's own
+    app_name: str
+    queue_options: Mapping[str, Any]
+    app_queues: Container[str] = ()
+    tenant_limit_hint: str = "app.limit({queue!r}, per_tenant=True)"
+
+    def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
+        """Like `find_queue`, but only the base queue is cached, because tenants are unbounded."""
+        check_tenant_limit(self.limits, name, self.tenant_limit_hint)
+        queue, tenant = split_tenant(name)
+        return self.find_queue(store, queue).tenant(tenant or "")
+
+
+@dataclass(frozen=True)
+class PreparedCall:
+    """The arguments and options of one job in a batch, as returned by `Task.prepare()`."""
+
+    _payload: dict[str, Any]
+    _changes: Mapping[str, Any] = field(default_factory=dict)  # the arguments of using()
+    # The task as it was declared, because a copy from using() cannot be pickled.
+    _task: Any = field(default=None, repr=False, compare=False)
+    _children: tuple[PreparedCall, ...] = field(default=(), repr=False)
+    # The number of all descendants, and the bytes of their payloads.
+    _size: tuple[int, int] = field(default=(0, 0), repr=False, compare=False)
+
+
+class Producer:
+    """Enqueues the calls of one task with one set of options.
+
+    The methods have private names because `alkstore.tasks.Task` inherits them.
+    """
+
+    def __init__(
+        self,
+        definition: Declared,
+        queue: str,
+        options: Mapping[str, Any],
+        tenant: str | int | UUID | None,
+    ) -> None:
+        self.name = definition.name
+        """The name that identifies the task in payloads."""
+        self.queue = queue_of(public_name("queue", queue), tenant)
+        """The name of the queue that receives the task's jobs, which includes the tenant."""
+        self.tenant = split_tenant(self.queue)[1]
+        """The tenant from `using()` as a string, or None."""
+        self._definition = definition
+        self._find_queue = definition.find_tenant_queue if self.tenant else definition.find_queue
+        self._options = options  # the keyword arguments of Queue.enqueue
+        self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
+        self._declared: Producer = self  # the task to which a prepared call applies them
+        self._extras: dict[str, Any] = {}  # the options that are stored in the payload
+
+    def _set_time_limit(self, timeout_s: Duration | None) -> None:
+        if timeout_s is not None:
+            timeout_s = seconds("timeout_s", timeout_s)
+            if timeout_s != self._definition.timeout_s:
+                self._extras["timeout_s"] = timeout_s
+
+    def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
+        """Validate the arguments of a call, and return them as JSON values."""
+        raise NotImplementedError
+
+    def _using(self, changes: Mapping[str, Any]) -> Self:
+        """Return a copy with these arguments of the API's `using()`."""
+        raise NotImplementedError
+
+    def _enqueue(self, payload: dict[str, Any]) -> int | None:
+        if not (self._definition.middleware or self._extras or self._definition.database.inline):
+            queue = self._find_queue(self._store(), self.queue)
+            return debounce.enqueue(queue, payload, self._options)
+        with self._enqueueing([payload]) as ([payload], job_ids):
+            queue = self._find_queue(self._store(), self.queue)
+            job_id = debounce.enqueue(queue, payload, self._options)
+            job_ids += [] if job_id is None else [job_id]
+        if inline := self._definition.database.inline:
+            inline.run(self._new_jobs(job_ids), self._options.get("tx"))
+        return job_id
+
+    async def _aenqueue(self, payload: dict[str, Any]) -> int | None:
+        async with self._aenqueueing([payload]) as ([payload], job_ids):
+            queue = self._find_queue(await self._async_store(), self.queue)
+            job_id = await debounce.aenqueue(queue, payload, self._options)
+            job_ids += [] if job_id is None else [job_id]
+        if inline := self._definition.database.inline:
+            await inline.arun(self._new_jobs(job_ids), self._options.get("tx"))
+        return job_id
+
+    def _enqueue_batch(self, payloads: list[dict[str, Any]], tasks: list[Self]) -> list[int]:
+        with self._enqueueing(payloads, tasks) as (payloads, job_ids):
+            job_ids += self._send_batch(self._store(), payloads, tasks)
+        if inline := self._definition.database.inline:
+            inline.run(self._new_jobs(job_ids, tasks), self._options.get("tx"))
+        return job_ids
+
+    async def _aenqueue_batch(self, payloads: list[dict[str, Any]], tasks: list[Self]) -> list[int]:
+        async with self._aenqueueing(payloads, tasks) as (payloads, job_ids):
+            job_ids += await self._send_batch(await self._async_store(), payloads, tasks)
+        if inline := self._definition.database.inline:
+            await inline.arun(self._new_jobs(job_ids, tasks), self._options.get("tx"))
+        return job_ids
+
+    def _new_jobs(self, job_ids: list[int], tasks: Sequence[Self] = ()) -> list[tuple[str, int]]:
+        jobs = zip(tasks or [self] * len(job_ids), job_ids, strict=True)
+        return [(task.queue, job_id) for task, job_id in jobs]
+
+    def _prepare(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> PreparedCall:
+        return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
+
+    def _schedules(self, store: StoreCalls[Any]) -> KeyedSchedules:
+        owner, tx = self._definition.app_name, self._options.get("tx")
+        return KeyedSchedules(store, owner, self.name, self.queue, tx)
+
+    def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
+        self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
+        options = self._all_options() | {"tx": None}
+        return self._schedules(store).set(
+            key, when, self._payload(args, kwargs) | self._extras, options
+        )
+
+    def _all_options(self) -> dict[str, Any]:
+        return {**self._definition.queue_options, **self._options}
+
+    def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
+        args, kwargs = self._encode(args, kwargs)
+        return mark_if_from_hook({"task": self.name, "args": args, "kwargs": kwargs})
+
+    def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
+        """Return the arguments of the SQL call `enqueue`, except for the payload."""
+        options = {name: value for name, value in self._options.items() if name != "tx"}
+        queue = self._find_queue(store, self.queue)
+        return {"queue": self.queue, **queue._options(**check_expiry(options))}
+
+    @property
+    def _database(self) -> Stores:
+        return self._definition.database
+
+    def _store(self) -> Store:
+        return self._definition.database.store(self._options.get("tx"))
+
+    async def _async_store(self) -> StoreCalls[AsyncTx]:
+        return await self._definition.database.async_store(self._options.get("tx"))
+
+    def _enqueueing(
+        self, payloads: list[dict[str, Any]], tasks: Sequence[Self] = ()
+    ) -> AbstractContextManager[Enqueueing]:
+        """Apply the middleware. The block gets the final payloads, and a list to add the IDs to.
+
+        `tasks` has the options of each job, if they differ from this task's.
+        """
+        if tasks or self._extras:
+            payloads = self._with_extras(payloads, tasks)
+        if self._definition.middleware:
+            return self._in_middleware(payloads, self._context(tasks))
+        return nullcontext((payloads, []))
+
+    def _aenqueueing(
+        self, payloads: list[dict[str, Any]], tasks: Sequence[Self] = ()
+    ) -> AbstractAsyncContextManager[Enqueueing]:
+        if tasks or self._extras:
+            payloads = self._with_extras(payloads, tasks)
+        if self._definition.middleware:
+            return self._in_async_middleware(payloads, self._context(tasks))
+        return nullcontext((payloads, []))
+
+    def _with_extras(
+        self, payloads: list[dict[str, Any]], tasks: Sequence[Self]
+    ) -> list[dict[str, Any]]:
+        jobs = zip(payloads, tasks or [self] * len(payloads), strict=True)
+        return [payload | task._extras if task._extras else payload for payload, task in jobs]
+
+    def _context(self, tasks: Sequence[Self]) -> TaskContext:
+        tenant, *others = {task.tenant for task in tasks} or [self.tenant]
+        queue = split_tenant(self.queue)[0]
+        return TaskContext(self.name, queue, tenant=None if others else tenant)
+
+    @contextmanager
+    def _in_middleware(
+        self, payloads: list[dict[str, Any]], context: TaskContext
+    ) -> Iterator[Enqueueing]:
+        with (
+            ExitStack() as last,
+            applied(self._definition.middleware, context),
+            enqueue_step(payloads, context, last) as enqueueing,
+        ):
+            yield enqueueing
+
+    @asynccontextmanager
+    async def _in_async_middleware(
+        self, payloads: list[dict[str, Any]], context: TaskContext
+    ) -> AsyncIterator[Enqueueing]:
+        with ExitStack() as last:
+            async with applied_async(self._definition.middleware, context):
+                with enqueue_step(payloads, context, last) as enqueueing:
+                    yield enqueueing
+
+    def _batch(
+        self, calls: Iterable[PreparedCall]
+    ) -> tuple[Self, list[dict[str, Any]], list[Self]]:
+        """Return the task that enqueues a batch, the payloads, and their tasks if those differ."""
+        payloads, changes, size, tx = [], [], 0, self._options.get("tx")
+        for count, call in enumerate(calls, 1):
+            if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
+                raise InvalidPayload(
+                    "invalid_payload: each item of a batch must come from the prepare() method of "
+                    f"task {self.name!r}, but one is {short_repr(call)}"
+                )
+            check_calls(count, size := size + len(payload_text(call._payload)))
+            if call._children:
+                raise InvalidPayload(
+                    "invalid_payload: enqueue_batch() cannot add a call that has children: pass "
+                    "the call to after(), or enqueue() each parent"
+                )
+            tx = shared_tx(tx, call._changes)
+            payloads.append(call._payload)
+            changes.append(call._changes)
+        for name in ("unique_key", *DEBOUNCE_OPTIONS):
+            if any(name in each for each in (self._options, *changes)):
+                raise InvalidOption(
+                    f"invalid_option: a bulk enqueue cannot have a {name}: "
+                    "enqueue each job separately"
+                )
+        if not any(changes):
+            return self, payloads, []
+        if all(each is changes[0] for each in changes):
+            return self._overridden(changes[0]), payloads, []
+        task = self if tx is None else self._using({"tx": tx})
+        distinct = {id(each): each for each in changes}  # the calls of one using() share theirs
+        copies = {key: task._overridden(each) for key, each in distinct.items()}
+        return task, payloads, [copies[id(each)] for each in changes]
+
+    def _overridden(self, changes: Mapping[str, Any]) -> Self:
+        task = self._using(changes)
+        if "run_at" in changes and "delay_s" not in changes:  # a delay would take precedence
+            task._options = {**task._options, "delay_s": None}
+        return task
+
+    def _send_batch(self, store: StoreCalls[Any], payloads: list[Any], tasks: list[Self]) -> Any:
+        """Enqueue the jobs in one statement. Returns the IDs, or a coroutine on an async store."""
+        if not tasks:
+            queue = self._find_queue(store, self.queue)
+            return queue.enqueue_batch(payloads, **check_expiry(self._options))
+        arguments = {task: task._job_arguments(store) for task in dict.fromkeys(tasks)}
+        jobs = [
+            (arguments[task], payload_text(payload))
+            for payload, task in zip(payloads, tasks, strict=True)
+        ]
+        call = enqueue_each(store._calls, jobs).within(self._options.get("tx"))
+        return execute_in_tx(store, lambda: call)
+
+
+def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:
+    """Return the transaction of a batch, given the one so far and the options of another job."""
+    if (own_tx := options.get("tx", tx)) is not tx and tx is not None:
+        raise InvalidOption(
+            "invalid_option: the jobs of a batch have different transactions: pass the "
+            "same tx to each using(), or enqueue one batch for each transaction"
+        )
+    return own_tx
+
+
+@contextmanager
+def enqueue_step(
+    payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
+) -> Iterator[Enqueueing]:
+    """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""
+    metadata = {"metadata": context.metadata} if context.metadata else {}
+    try:
+        yield [payload | metadata for payload in payloads], context.job_ids
+    except BaseException as error:
+        last.push(partial(_raise_if_suppressed, error))
+        raise
+
+
+def _raise_if_suppressed(error: BaseException, kind: object, *details: object) -> None:
+    if kind is None:
+        raise error

@@ -1,0 +1,165 @@
+"""What every attempt at a task does: checking the payload, waiting for a deploy, and logging."""
+
+from __future__ import annotations
+
+import logging
+import time
+from contextvars import ContextVar
+from typing import Any
+
+from ...calls.arguments import seconds, short_repr, split_tenant
+from ...errors import InvalidOption, InvalidPayload
+from ...job import Fail, JobHandle, Retry, Snooze
+from .middleware import TaskContext
+
+log = logging.getLogger("alkstore.tasks")
+
+_current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_job")
+
+# A job that another version of the application may accept is released until it is this old. The
+# delay grows with its age, so that workers do not spin on the jobs of a version that has gone.
+_DEPLOY_S = 3600
+_MIN_RELEASES = 10  # for a job that is already older at its first claim, as after a delay
+_MIN_DEPLOY_DELAY_S, _MAX_DEPLOY_DELAY_S = 5, 60
+# After that, attempts count. The default backoff would use them up in 15 seconds,
+# so an unknown task waits longer, and longest before its last attempt.
+_UNKNOWN_TASK_DELAY_S = 60
+_UNKNOWN_TASK_LAST_DELAY_S = 600
+
+_OPTIONAL_KEYS = (("args", list, "array"), ("kwargs", dict, "object"), ("metadata", dict, "object"))
+
+
+def current_job() -> JobHandle[Any]:
+    """Return the job of the running task. In an async task, await the job's methods.
+
+    pyright assumes a sync handle unless you write `job: AsyncJobHandle = current_job()`.
+
+    Raises:
+        RuntimeError: No task is running, for example because its function was called directly.
+    """
+    try:
+        return _current_job.get()
+    except LookupError:
+        raise RuntimeError(
+            "current_job() was called outside a running task: enqueue the task, and run it with a "
+            "worker or alkstore.testing.drain()"
+        ) from None
+
+
+def running_job() -> JobHandle[Any] | None:
+    """Return the job of the running task or hook, if there is one."""
+    return _current_job.get(None)
+
+
+def task_name(job: JobHandle[Any]) -> str:
+    """Return the name of the job's task. Raises Fail if the payload is malformed."""
+    try:
+        return name_in(job.payload)
+    except InvalidPayload as error:
+        raise Fail(str(error)) from None
+
+
+def name_in(payload: Any) -> str:
+    """Check the structure of a payload, and return the name of its task."""
+    if not isinstance(payload, dict) or not isinstance(payload.get("task"), str):
+        raise InvalidPayload(
+            "invalid_payload: the payload must be a JSON object with the task's name as "
+            f'"task", not {short_repr(payload)}'
+        )
+    for key, kind, json_kind in _OPTIONAL_KEYS:
+        if (value := payload.get(key)) is not None and not isinstance(value, kind):
+            raise InvalidPayload(
+                f'invalid_payload: "{key}" of task {short_repr(payload["task"])} must be a JSON '
+                f"{json_kind}, not {short_repr(value)}"
+            )
+    return str(payload["task"])
+
+
+def call_timeout_s(job: JobHandle[Any]) -> float | None:
+    """Return the time limit from `using(timeout_s=...)`, if any. Raises Fail if it is invalid."""
+    if (value := job.payload.get("timeout_s")) is None:
+        return None
+    try:
+        return seconds("timeout_s", value)
+    except InvalidOption as error:
+        raise Fail(str(error).replace("invalid_option", "invalid_payload", 1)) from None
+
+
+def attempt_context(name: str, job: JobHandle[Any]) -> TaskContext:
+    queue, tenant = split_tenant(job.queue)
+    return TaskContext(name, queue, job, dict(job.payload.get("metadata") or {}), tenant=tenant)
+
+
+def raise_if_stopped(job: JobHandle[Any]) -> None:
+    """Show middleware that the worker has stopped the task, whether it returned or raised."""
+    if (stop := job._timeout or job.__dict__.get("_interruption")) is not None:
+        raise stop
+
+
+def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Snooze | Retry:
+    """Log that this worker does not have a task, and return the exception to raise."""
+    return missing_handler(job, f"unknown task {short_repr(name)}: {explanation}")
+
+
+def missing_handler(job: JobHandle[Any], reason: str) -> Snooze | Retry:
+    """Log that this worker has no function for a job, and return the exception to raise."""
+    if snooze := wait_for_deploy(job, reason):
+        return snooze
+    log.warning("job %d in queue %r: %s", job.id, job.queue, reason)
+    is_last = job.counted_attempt + 1 >= job.max_attempts
+    return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
+
+
+def wait_for_deploy(job: JobHandle[Any], reason: str) -> Snooze | None:
+    """Return the exception that leaves a job to another version, or None if it must fail now."""
+    age_s = abs(int((job.claimed_at - job.created_at).total_seconds()))  # the clock may go back
+    has_waited = age_s >= _DEPLOY_S and job.attempt - job.counted_attempt >= _MIN_RELEASES
+    if has_waited or job._is_in_test:
+        return None
+    message = "job %d in queue %r: %s; it waits for another version of the application"
+    log.warning(message, job.id, job.queue, reason)
+    return Snooze(min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S))
+
+
+class attempt:
+    """Sets the current job in a block, applies the task's `retry_on`, and logs the start and end.
+
+    A class costs much less per job than a generator.
+    """
+
+    def __init__(
+        self,
+        name: str,
+        job: JobHandle[Any],
+        retry_on: tuple[type[BaseException], ...] | None = None,
+    ) -> None:
+        if retry_on is not None:
+            job._retry_only(retry_on)
+        self._name, self._job = name, job
+
+    def __enter__(self) -> None:
+        self._token = _current_job.set(self._job)
+        self._logs_success = log.isEnabledFor(logging.INFO)
+        if self._logs_success and log.isEnabledFor(logging.DEBUG):
+            log.debug("task %s (job %d, attempt %d) started", *self._attempt())
+        self._started_at = time.monotonic()
+
+    def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
+        _current_job.reset(self._token)
+        if self._job._timeout:  # whether the task was cancelled, returned or raised
+            kind = TimeoutError
+        if kind is None and not self._logs_success:
+            return
+        attempt, duration_s = self._attempt(), time.monotonic() - self._started_at
+        if kind is None:
+            log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
+        elif issubclass(kind, Snooze):
+            log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
+        else:
+            # The worker logs the message and the traceback, but does not know the task's name.
+            level = logging.INFO if issubclass(kind, Retry) else logging.WARNING
+            message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
+            log.log(level, message, *attempt, kind.__name__, duration_s)
+
+    def _attempt(self) -> tuple[str, int, int]:
+        return self._name, self._job.id, self._job.counted_attempt

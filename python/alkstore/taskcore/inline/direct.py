@@ -1,0 +1,71 @@
+"""Claims, runs and settles single jobs without a worker, for `drain` and for inline mode."""
+
+from __future__ import annotations
+
+import asyncio
+from functools import partial
+from typing import Any
+
+from ...calls.arguments import error_text, split_tenant, tenant_prefix
+from ...consume.claimed_job import ClaimedJob, claim_jobs
+from ...engines.interface import BaseStore
+from ...job import JobHandle, Limit, check_result
+from ...store import Store
+from ...worker.executors.coroutines import as_async_store
+from ...worker.handlers import Route
+from ...worker.lifespan import LifespanScope
+from ...worker.outcomes import outcome_of, outcome_without_lifespan
+
+
+def claim_ignoring_limits(store: Store, queue: str, worker_id: str) -> list[JobHandle[Any]]:
+    """Claim at most one job."""
+    calls = store._calls
+    claim = partial(claim_jobs, store, queue, worker_id, 1)
+    jobs: list[JobHandle[Any]] = store._execute(claim)
+    base, tenant = split_tenant(queue)
+    if jobs or {queue, base}.isdisjoint(store._execute(calls.limited_backlogs)):
+        return jobs
+    # Lift the limits for one claim. The transaction hides that from handlers and other workers.
+    # A tenant without a limit of its own inherits that of the prefix.
+    names = [tenant_prefix(base), queue] if tenant else [queue]
+    limits = [
+        (partial(calls.boolean, f"set_{kind}", queue=name), Limit(*row)._asdict())
+        for kind, name in [("shared_limit", base), *(("limit", name) for name in names)]
+        for row in store._execute(partial(calls.queue_rows, f"{kind}s", Limit._fields, name))
+    ]
+    with store.transaction() as tx:
+        for set_limit, _ in limits:
+            store._execute(partial(set_limit().within, tx))
+        admitted: list[JobHandle[Any]] = store._execute(lambda: claim(tx))
+        for set_limit, limit in limits:
+            store._execute(partial(set_limit(**limit).within, tx))
+    return admitted
+
+
+async def await_handler(
+    store: BaseStore[Any], job: JobHandle[Any], route: Route, lifespan: LifespanScope
+) -> None:
+    if task := asyncio.current_task():
+        lifespan.on_early_end = task.cancel  # it might wait for a background task forever
+    job._bind(as_async_store(store))
+    check_result(await route.handler(job))
+
+
+def settle_failure(
+    store: Store,
+    job: JobHandle[Any],
+    error: BaseException,
+    lifespan: LifespanScope,
+    *,
+    inline: bool = False,
+) -> bool:
+    """Retry, release or fail a job whose handler raised. Returns True if it will be retried."""
+    if lifespan.has_ended_early():
+        outcome = outcome_without_lifespan(ClaimedJob(job, 0.0), error)
+    else:
+        outcome = outcome_of(ClaimedJob(job, 0.0), error, traceback=inline)
+    delay_s = 0 if inline and outcome.call == "retry" else outcome.delay_s
+    details = {"error": error_text(outcome.error), "delay_s": delay_s}
+    given = {name: value for name, value in details.items() if value is not None}
+    store._execute(lambda: job._call(outcome.call, **given))
+    return outcome.call == "retry" and job.counted_attempt < job.max_attempts

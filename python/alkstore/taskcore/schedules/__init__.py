@@ -1,0 +1,1 @@
+"""Periodic tasks: their calendars, and how their schedules are stored and maintained."""

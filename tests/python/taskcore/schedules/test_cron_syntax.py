@@ -1,0 +1,67 @@
+"""The accepted spellings of cron expressions, and the errors and warnings about them."""
+
+import pytest
+
+from alkstore import InvalidSpec
+from alkstore.taskcore.schedules import cron_syntax
+from alkstore.taskcore.schedules.calendars import Cron
+
+
+@pytest.mark.parametrize(
+    ("written", "stored"),
+    [
+        ("0 9 * * sat-sun", "0 9 * * sat-7"),
+        ("0 9 * * 1,5-0/2", "0 9 * * 1,5-7/2"),
+        ("0 9 * * Friday-SUNDAY", "0 9 * * Fri-7"),
+        ("0 9 * * sunday-tuesday", "0 9 * * sun-tue"),
+        ("0 9 * march-may,July monday#2", "0 9 * mar-may,Jul mon#2"),
+        ("0 9 ? * mon", "0 9 * * mon"),
+        ("0 0 9 1 * ?", "0 0 9 1 * *"),
+        ("0 9,  17 * * 1, 3", "0 9,17 * * 1,3"),
+    ],
+)
+def test_other_spellings_are_stored_in_the_syntax_of_earlier_releases(written, stored):
+    assert Cron(written).expression == Cron(stored).expression == stored
+
+
+@pytest.mark.parametrize("days", ["sun-sun", "0-0", "00-SUN", "0-07", "Mon-Fri", "5L", "*/9"])
+@pytest.mark.filterwarnings("ignore:.*a step restarts")
+def test_an_expression_that_earlier_releases_accepted_is_unchanged(days):
+    assert str(Cron(f"0 9 * MAY {days}")) == f"0 9 * MAY {days} UTC"
+
+
+@pytest.mark.parametrize(
+    ("expression", "message"),
+    [
+        ("60 * * * *", "the minute '60' is invalid. Use 0-59"),
+        ("60 * * * * *", "the second '60' is invalid"),
+        ("0 9, 24 * * *", "the hour '9,24' is invalid. Use 0-23"),
+        ("0 0 0 * *", "the day of the month '0' is invalid"),
+        ("0 0 * monday *", "the month 'monday' is invalid"),
+        ("0 0 * * monday,funday", "the day of the week 'monday,funday' is invalid"),
+        ("0 0 * * fri-mon", "ascending ranges"),
+        ("* * * * 1#2/2", "the day of the week '1#2/2' is invalid"),
+        ("0 12 * * ? *", "the month '?' is invalid. With six fields, the first is the second"),
+        ("0 0 12 * * ? 2030", "expected 5 or 6 fields, but found 7"),
+        ("0 9 * * 1\u20135", r"'1\u20135' contains a character that is not ASCII"),
+        ("0 0 30 2 *", "never occurs"),
+    ],
+)
+def test_an_error_quotes_the_field_that_is_wrong(expression, message):
+    with pytest.raises(InvalidSpec) as caught:
+        Cron(expression)
+    assert message in str(caught.value)
+    assert caught.value.spec == expression
+
+
+def test_a_step_that_exceeds_its_field_causes_a_warning_where_it_is_written():
+    harmless = ("*/60 */24 * */12 */7", "@daily", "0 0 */100,1-7 * mon")
+    stored = cron_syntax.StoredExpression("*/90 * * * *")
+    with pytest.warns(UserWarning, match="a step restarts") as caught:
+        [Cron(text) for text in (*harmless, stored, "*/90 * * * *", "0 0 1-23/48 * * *")]
+    assert {each.filename for each in caught} == {__file__}
+    minutes, hours = (str(each.message) for each in caught)
+    assert "'*/90' matches once every hour" in minutes
+    assert "'@every 90m'" in minutes
+    assert "'1-23/48' matches once every day" in hours
+    assert "'@every 48h'" in hours
