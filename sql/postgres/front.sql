@@ -243,7 +243,7 @@ AS $$
   SELECT EXISTS (SELECT 1 FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name($1) AND l.concurrency IS NOT NULL);
 $$;
 
--- The router's _wake_freed (queue/shared_limit.sql). Asking the shard costs less than waking every worker of the base queue.
+-- The router's _wake_freed (limits/shared_limit.sql). Asking the shard costs less than waking every worker of the base queue.
 CREATE OR REPLACE FUNCTION alkstore_front.wake_freed(queue text) RETURNS text LANGUAGE plpgsql
 AS $$
 BEGIN

@@ -6,7 +6,7 @@
 --   upgrade, although their calls may wait for its table locks (core/upgrade.sql).
 --
 -- alkstore is a durable job queue inside the database. Every operation is one function call, from any client. There is no
--- background process or timer. To read the source, start with queue/tables.sql and queue/claim.sql.
+-- background process or timer. To read the source, start with queue/tables.sql and claim/claim.sql.
 --
 --   enqueue ──▶ pending ──claim──▶ processing ──ack──▶ (deleted)
 --                  ▲                   │
@@ -81,28 +81,28 @@ SET LOCAL client_min_messages = warning;
 
 -- The job queue
 \ir queue/tables.sql
-\ir queue/pause.sql
-\ir queue/set_limit.sql
-\ir queue/shared_limit.sql
-\ir queue/admit.sql
-\ir queue/settings.sql
-\ir queue/history.sql
-\ir queue/progress.sql
-\ir queue/tenants.sql
-\ir queue/batch_records.sql
-\ir queue/children.sql
+\ir limits/pause.sql
+\ir limits/set_limit.sql
+\ir limits/shared_limit.sql
+\ir limits/admit.sql
+\ir history/settings.sql
+\ir history/history.sql
+\ir history/progress.sql
+\ir tenants/tenants.sql
+\ir batches/batch_records.sql
+\ir batches/children.sql
 \ir queue/notices.sql
 \ir queue/bury.sql
 \ir queue/keys.sql
 \ir queue/enqueue.sql
-\ir queue/walk.sql
-\ir queue/promote.sql
-\ir queue/choose.sql
-\ir queue/pick.sql
-\ir queue/claim.sql
-\ir queue/find_claims.sql
-\ir queue/claim_with_capacity.sql
-\ir queue/claim_with_key_prefetch.sql
+\ir claim/walk.sql
+\ir claim/promote.sql
+\ir claim/choose.sql
+\ir claim/pick.sql
+\ir claim/claim.sql
+\ir claim/find_claims.sql
+\ir claim/claim_with_capacity.sql
+\ir claim/claim_with_key_prefetch.sql
 \ir queue/ack.sql
 \ir queue/retry.sql
 \ir queue/release.sql
@@ -110,13 +110,13 @@ SET LOCAL client_min_messages = warning;
 \ir queue/heartbeat.sql
 \ir queue/settle_batch.sql
 \ir queue/cancel.sql
-\ir queue/cancel_batch.sql
+\ir batches/cancel_batch.sql
 \ir queue/reschedule.sql
 \ir queue/replace_job.sql
 \ir queue/revive.sql
 \ir queue/discard.sql
 \ir queue/sweep_expired.sql
-\ir queue/next_due.sql
+\ir claim/next_due.sql
 
 -- Locks and schedules
 \ir locks/tables.sql
@@ -152,8 +152,8 @@ SET LOCAL client_min_messages = warning;
 \ir ops/check_out.sql
 
 -- Erasure
-\ir queue/purge_history.sql
-\ir queue/erase_tenant.sql
+\ir history/purge_history.sql
+\ir tenants/erase_tenant.sql
 
 -- On Citus, new job tables must be moved before the views read them.
 \ir citus.sql

@@ -68,23 +68,23 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/outbox/outbox.sql
 .read sql/sqlite/queue/tables.sql
 .read sql/sqlite/queue/keys.sql
-.read sql/sqlite/queue/settings.sql
-.read sql/sqlite/queue/history.sql
-.read sql/sqlite/queue/children.sql
-.read sql/sqlite/queue/batch_records.sql
-.read sql/sqlite/queue/progress.sql
+.read sql/sqlite/history/settings.sql
+.read sql/sqlite/history/history.sql
+.read sql/sqlite/batches/children.sql
+.read sql/sqlite/batches/batch_records.sql
+.read sql/sqlite/history/progress.sql
 .read sql/sqlite/queue/notices.sql
 .read sql/sqlite/queue/bury.sql
-.read sql/sqlite/queue/pause.sql
-.read sql/sqlite/queue/set_limit.sql
-.read sql/sqlite/queue/shared_limit.sql
+.read sql/sqlite/limits/pause.sql
+.read sql/sqlite/limits/set_limit.sql
+.read sql/sqlite/limits/shared_limit.sql
 .read sql/sqlite/queue/enqueue.sql
-.read sql/sqlite/queue/promote.sql
-.read sql/sqlite/queue/claim.sql
-.read sql/sqlite/queue/admit.sql
-.read sql/sqlite/queue/find_claims.sql
-.read sql/sqlite/queue/claim_with_capacity.sql
-.read sql/sqlite/queue/claim_with_key_prefetch.sql
+.read sql/sqlite/claim/promote.sql
+.read sql/sqlite/claim/claim.sql
+.read sql/sqlite/limits/admit.sql
+.read sql/sqlite/claim/find_claims.sql
+.read sql/sqlite/claim/claim_with_capacity.sql
+.read sql/sqlite/claim/claim_with_key_prefetch.sql
 .read sql/sqlite/queue/ack.sql
 .read sql/sqlite/queue/retry.sql
 .read sql/sqlite/queue/release.sql
@@ -92,14 +92,14 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/heartbeat.sql
 .read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
-.read sql/sqlite/queue/cancel_batch.sql
+.read sql/sqlite/batches/cancel_batch.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
 .read sql/sqlite/queue/revive.sql
 .read sql/sqlite/queue/discard.sql
 .read sql/sqlite/queue/sweep_expired.sql
-.read sql/sqlite/queue/next_due.sql
-.read sql/sqlite/queue/tenants.sql
+.read sql/sqlite/claim/next_due.sql
+.read sql/sqlite/tenants/tenants.sql
 
 -- Named locks and schedules
 .read sql/sqlite/locks/tables.sql
@@ -135,8 +135,8 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/check_out.sql
 
 -- Erasure
-.read sql/sqlite/queue/purge_history.sql
-.read sql/sqlite/queue/erase_tenant.sql
+.read sql/sqlite/history/purge_history.sql
+.read sql/sqlite/tenants/erase_tenant.sql
 
 -- Monitoring views
 .read sql/sqlite/ops/dead_jobs.sql

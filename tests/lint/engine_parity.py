@@ -43,9 +43,9 @@ POSTGRES_ONLY = {
     "core/new_tenants.sql": "a SQLite script cannot print a warning",
     "core/sequences.sql": "SQLite's counters are rows, and are copied with the others",
     "ops/doctor/sequences.sql": "SQLite's counters are rows",
-    "queue/choose.sql": "SQLite decides whose turn it is when a job is added or ends",
-    "queue/pick.sql": "with one writer, a SQLite claim picks once",
-    "queue/walk.sql": "SQLite has no dead rows",
+    "claim/choose.sql": "SQLite decides whose turn it is when a job is added or ends",
+    "claim/pick.sql": "with one writer, a SQLite claim picks once",
+    "claim/walk.sql": "SQLite has no dead rows",
     "queue/get_job.sql": "in SQLite a SELECT from alkstore_jobs",
 }
 SQLITE_ONLY = {

@@ -13,7 +13,7 @@ These cases need more than a scan of an index:
   sorted. If a second is too crowded for that, the rest of the stage is read in ID order.
 - On PostgreSQL, a waiting parent is in the ready or due index until a claim has checked it. Those
   stages leave it out. A claim can also postpone a parent by a second, during which the parent
-  may become ready (queue/children.sql).
+  may become ready (batches/children.sql).
 """
 
 from __future__ import annotations

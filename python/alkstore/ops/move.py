@@ -23,7 +23,7 @@ _KEYED_JOBS = """(
     FROM __alkstore_job_2 j JOIN __alkstore_key k USING (id)
     WHERE k.serial_key IS NOT NULL OR (k.unique_key IS NOT NULL AND j.attempts = 0))"""
 _IS_PARENT = "id IN (SELECT id FROM __alkstore_batch)"
-# A waiting parent arrives unblocked, and a claim parks it once it is due (queue/children.sql).
+# A waiting parent arrives unblocked, and a claim parks it once it is due (batches/children.sql).
 _JOB_STATE_COLUMNS = {
     "ready": f"CASE WHEN ready <> 2 THEN ready <> 0 WHEN {_IS_PARENT} THEN due_at = 0 END",
     "slot": "NULL",

@@ -4,7 +4,7 @@
 -- Locks: one of 256 advisory locks until commit, without waiting. One for each queue could fill the server's lock table.
 --   If that lock or _job is unavailable, a later check-in takes the sample. Pruning skips locked rows.
 
--- Counts the ready jobs of a queue and its tenants. The tenants' due jobs are found by a skip scan (queue/tenants.sql), so that
+-- Counts the ready jobs of a queue and its tenants. The tenants' due jobs are found by a skip scan (tenants/tenants.sql), so that
 -- delayed jobs cost one index entry for each tenant. Returns NULL if _job is locked.
 CREATE OR REPLACE FUNCTION alkstore._count_backlog(base text, moment timestamptz, OUT jobs bigint, OUT capped boolean)
 LANGUAGE plpgsql VOLATILE

@@ -1,4 +1,4 @@
--- The batches view shows the state and counts of each batch (queue/batch_records.sql). get_batch returns one of its rows, and
+-- The batches view shows the state and counts of each batch (batches/batch_records.sql). get_batch returns one of its rows, and
 -- get_parent finds the batch of a child.
 --
 -- Changes: nothing.

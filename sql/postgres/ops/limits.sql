@@ -1,5 +1,5 @@
 -- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back. Both leave
--- out the rows of queue/shared_limit.sql, which shared_limits shows.
+-- out the rows of limits/shared_limit.sql, which shared_limits shows.
 CREATE OR REPLACE VIEW alkstore.limits AS
 SELECT l.queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
 FROM alkstore._queue_limit l

@@ -1,4 +1,4 @@
--- get_status describes one job, wherever it is stored, and get_child_results returns the results of a batch (queue/progress.sql).
+-- get_status describes one job, wherever it is stored, and get_child_results returns the results of a batch (history/progress.sql).
 --
 -- Changes: nothing.
 -- Locks: no rows.

@@ -1,4 +1,4 @@
--- These views group the rows of queue_stats by base queue, and by tenant (queue/tenants.sql).
+-- These views group the rows of queue_stats by base queue, and by tenant (tenants/tenants.sql).
 CREATE OR REPLACE VIEW alkstore.queue_totals AS
 SELECT
   s.base AS queue, sum(s.ready)::bigint AS ready, sum(s.delayed)::bigint AS delayed, sum(s.processing)::bigint AS processing,

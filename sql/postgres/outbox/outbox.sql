@@ -55,7 +55,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.outbox_claim(outbox text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF alkstore.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- These planner settings must match those of claim. queue/claim.sql explains them.
+-- These planner settings must match those of claim. claim/claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 BEGIN

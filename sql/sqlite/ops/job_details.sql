@@ -1,7 +1,7 @@
 -- These views list jobs with their base queue, tenant and task.
 --
 -- No index contains the base queue, so each view takes it from __alkstore_queue_spans. That is a skip scan of the indexes with one
--- row for each queue's own jobs, and one for all its tenants, whose names are adjacent (queue/tenants.sql). A filter on `queue`
+-- row for each queue's own jobs, and one for all its tenants, whose names are adjacent (tenants/tenants.sql). A filter on `queue`
 -- selects spans, and only their jobs, with names from `low` to below `high`, are read.
 --
 -- No index contains all live jobs either (queue/tables.sql). A job that is in neither the ready nor the due index has an

@@ -231,7 +231,7 @@ def test_an_incomplete_sqlite_upgrade_is_reported() -> None:
 
 @pytest.fixture
 def trees(tmp_path: Path) -> Path:
-    for name in ("postgres/queue/claim.sql", "sqlite/queue/claim.sql", "postgres/core/roles.sql"):
+    for name in ("postgres/claim/claim.sql", "sqlite/claim/claim.sql", "postgres/core/roles.sql"):
         file = tmp_path / name
         file.parent.mkdir(parents=True, exist_ok=True)
         file.touch()
@@ -251,18 +251,18 @@ def test_a_file_missing_from_the_other_engine_is_reported(trees: Path) -> None:
 
 
 def test_a_stale_exception_is_reported(trees: Path) -> None:
-    allowed = {"core/roles.sql": "a reason", "queue/claim.sql": "no reason", "gone.sql": "none"}
+    allowed = {"core/roles.sql": "a reason", "claim/claim.sql": "no reason", "gone.sql": "none"}
     expected = "is listed as an exception, but is missing or has a counterpart"
     assert engine_parity.check(trees, allowed, {}) == [
         f"postgres/gone.sql {expected}",
-        f"postgres/queue/claim.sql {expected}",
+        f"postgres/claim/claim.sql {expected}",
     ]
 
 
 def test_different_versions_of_the_engines_are_reported(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason"}
     for engine in ("postgres", "sqlite"):
-        (trees / engine / "queue/claim.sql").write_text("SELECT '1.2.3'")
+        (trees / engine / "claim/claim.sql").write_text("SELECT '1.2.3'")
     assert engine_parity.check(trees, allowed, {}) == []
     (trees / "postgres/core/roles.sql").write_text("found <> '1.2.2'")
     assert engine_parity.check(trees, allowed, {}) == [

@@ -14,7 +14,7 @@ from tests.harness import releases, sqlite_tap
 # Every call that reports its result in a table, and everything that draws from sqlite_sequence.
 SUITE = [
     "queue/sweep_expired.sql",
-    "queue/claim.sql",
+    "claim/claim.sql",
     "stream/trim_stream.sql",
     "stream/save_offset.sql",
     "stream/notify.sql",
