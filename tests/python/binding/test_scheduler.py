@@ -24,7 +24,7 @@ import alkstore
 from alkstore import InvalidName, InvalidOption, LeadershipLost, StopToken, Store
 from tests.harness.server import Server
 from tests.python.helpers.roles import Roles
-from tests.python.helpers.schedules import FORBID, boundaries, last_errors
+from tests.python.helpers.schedules import FORBID, LONG_AGO, boundaries, last_errors
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
 
@@ -32,11 +32,6 @@ pytestmark = pytest.mark.sync_only
 
 LOCKS = {"sqlite": "alkstore_locks", "postgres": "alkstore.locks"}
 LOCK = {"sqlite": "__alkstore_lock", "postgres": "alkstore._lock"}
-# Makes the schedules look as if they were created an hour ago.
-LONG_AGO = {
-    "sqlite": "UPDATE __alkstore_schedule_2 SET next_run_at = next_run_at - 3600",
-    "postgres": "UPDATE alkstore._schedule SET next_run_at = next_run_at - interval '1 hour'",
-}
 
 
 class Runner:

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import argparse
 import os
 import re
 import shlex
@@ -17,13 +16,11 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.cli import main as cli
+from tests.python.helpers.command_list import GRANTS, LOOKS, parsers
 from tests.python.helpers.commands import failure, installed, run
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until
 
-LOOKS = [("doctor",), ("workers",), ("metrics",), ("streams",), ("schedules",), ("locks",)]
-LOOKS += [("tasks",)]
 QUEUE_COMMANDS = [
     ("stats",),
     ("jobs", "q"),
@@ -56,30 +53,6 @@ STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), (
 STAYING += [("wait", "q", "1")]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
 ALL = [*NEED_ALKSTORE, ("install",)]
-
-
-# The grant function that gives a role access to each command. grant_operator covers all of them.
-GRANTS = {
-    "wait": "application",
-    **dict.fromkeys(
-        (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
-    ),
-    **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
-    **dict.fromkeys(("reschedule", "history", "dead-notice"), "operator"),
-    **dict.fromkeys(("purge-history", "erase-tenant"), "operator"),
-    **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
-    **dict.fromkeys(("enqueue", "publish"), "producer"),
-    **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),
-    **dict.fromkeys(("pause-schedule", "resume-schedule"), "scheduler"),
-}
-
-
-def parsers() -> dict[str, argparse.ArgumentParser]:
-    """The parser of each command."""
-    [commands] = (
-        action for action in cli.parser()._actions if isinstance(action, argparse._SubParsersAction)
-    )
-    return dict(commands.choices)
 
 
 @pytest.fixture(autouse=True)

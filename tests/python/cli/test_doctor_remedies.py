@@ -2,18 +2,14 @@
 
 from __future__ import annotations
 
-import os
 import subprocess
-import sys
-from collections.abc import Iterator
-from contextlib import contextmanager
-from pathlib import Path
 
 from alkstore import Store
 from alkstore.cli.main import parser
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.doctor import behind
+from tests.python.helpers.remedies import shell_command, typed
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, execute
 
@@ -23,31 +19,10 @@ NAMES = [
 ]  # fmt: skip
 
 
-def shell_command(remedy: str) -> str:
-    """The command in the comment of a remedy, with `true` as the handler."""
-    command = remedy.partition(":  ")[2].replace("--exec …", "--exec true")
-    assert command.startswith("alkstore ")
-    return command
-
-
 def findings(command: Command, finding: str) -> dict[str, str]:
     """The remedy for each subject of a finding."""
     found = objects(command("doctor", "--json")[1])
     return {row["subject"]: row["remedy"] for row in found if row["finding"] == finding}
-
-
-@contextmanager
-def typed(target: str, remedy: str) -> Iterator[None]:
-    """Run the command in the comment of a remedy until the block ends."""
-    command = shell_command(remedy)
-    path = f"{Path(sys.executable).parent}{os.pathsep}{os.environ['PATH']}"
-    environment = os.environ | {"ALKSTORE_URL": target, "PATH": path}
-    with subprocess.Popen(["bash", "-c", f"exec {command}"], env=environment) as process:
-        try:
-            yield
-        finally:
-            process.terminate()
-    assert process.returncode == 0
 
 
 def test_the_shell_command_of_a_remedy_fixes_the_finding(

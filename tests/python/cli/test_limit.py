@@ -9,10 +9,10 @@ from psycopg.conninfo import conninfo_to_dict
 import alkstore
 from alkstore import web
 from tests.harness import front
-from tests.python.cli.test_metrics import samples
 from tests.python.helpers.commands import failure, objects, run
 from tests.python.helpers.html import client
 from tests.python.helpers.limited_queues import BEHIND, HELD, create_limited_queues
+from tests.python.helpers.metrics import samples
 
 
 def test_set_replace_show_and_remove(command, store):

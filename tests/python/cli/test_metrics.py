@@ -13,27 +13,15 @@ from urllib.request import Request, urlopen
 
 import pytest
 from prometheus_client.openmetrics import parser as open_metrics
-from prometheus_client.parser import text_string_to_metric_families
 
 import alkstore
 from tests.harness.server import free_port
 from tests.python.helpers.check_ins import check_in, check_in_tasks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
+from tests.python.helpers.metrics import samples
 from tests.python.helpers.outage import outage
 from tests.python.helpers.waiting import until
-
-Samples = dict[tuple[str, ...], float]
-
-
-def samples(text: str) -> dict[str, Samples]:
-    """Return each metric's values by label values, in reverse order of the label names."""
-    found: dict[str, Samples] = {}
-    for family in text_string_to_metric_families(text):
-        for sample in family.samples:
-            labels = tuple(sample.labels[name] for name in sorted(sample.labels, reverse=True))
-            found.setdefault(sample.name, {})[labels] = sample.value
-    return found
 
 
 def test_metrics_reports_jobs_workers_consumers_and_findings(

@@ -4,28 +4,17 @@ from __future__ import annotations
 
 import os
 import signal
-from collections.abc import Iterator
-from contextlib import contextmanager
 from pathlib import Path
-from typing import Any
 
 import pytest
 
 from alkstore import JobRecord, RawJson, Store
 from alkstore.cli.commands.work import ShellHandler
 from tests.harness.processes import is_alive
+from tests.python.helpers.commands import working
 from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import is_gone, record, running
-
-
-@contextmanager
-def working(store: Store, command: ShellHandler, **options: Any) -> Iterator[None]:
-    try:
-        with running(store, {"q": command}, **options):
-            yield
-    finally:
-        command.kill()
+from tests.python.helpers.workers import is_gone, record
 
 
 def dead_job(store: Store, command: str, *, payload: str = "null") -> JobRecord:

@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.cli.commands.work import ShellHandler
 from alkstore.engines.installers import installer
-from tests.python.cli.test_shell_handler import working
+from tests.python.helpers.commands import working
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import record
 

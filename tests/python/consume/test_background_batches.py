@@ -9,8 +9,8 @@ import pytest
 import alkstore
 from alkstore.calls import postgres, sqlite
 from alkstore.consume import maintenance, scheduler
-from tests.python.binding.test_scheduler import LONG_AGO
 from tests.python.helpers.batches import dead_ids, record_results, set_batch_size
+from tests.python.helpers.schedules import LONG_AGO
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, execute
 

@@ -6,12 +6,11 @@ The tests use the installed Django, and also Django 6 if Python 3.12 is availabl
 from __future__ import annotations
 
 import json
-import os
 import signal
 import subprocess
 import sys
-from collections.abc import Callable, Iterator
-from contextlib import closing, contextmanager, suppress
+from collections.abc import Iterator
+from contextlib import closing, suppress
 from pathlib import Path
 from urllib.error import URLError
 from urllib.request import urlopen
@@ -22,52 +21,15 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore.testing import enqueued
-from tests.harness.pythons import ROOT, environment
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
+from tests.python.helpers.django_example import EXAMPLE, Manage, output, running
+from tests.python.helpers.django_example import database as database
+from tests.python.helpers.django_example import manage as manage
+from tests.python.helpers.django_example import python as python
 from tests.python.helpers.roles import PASSWORD, Roles
 from tests.python.helpers.shared_sqlite import connect
 from tests.python.helpers.waiting import until
-
-EXAMPLE = ROOT / "examples" / "django"
-
-Manage = Callable[..., list[str]]
-
-
-@pytest.fixture(scope="module", params=["here", pytest.param("3.12", marks=pytest.mark.slow)])
-def python(request: pytest.FixtureRequest) -> str:
-    if request.param == "here":
-        return sys.executable
-    found = environment("3.12", "cronsim", "django>=6", "psycopg[binary,pool]")
-    return found or pytest.skip("there is no Python 3.12")
-
-
-@pytest.fixture
-def database(engine: str, request: pytest.FixtureRequest) -> str:
-    """The path or URL of a database without alkstore."""
-    return str(request.getfixturevalue("sqlite_path" if engine == "sqlite" else "empty_pg_url"))
-
-
-@pytest.fixture
-def manage(python: str, database: str, monkeypatch: pytest.MonkeyPatch) -> Manage:
-    """A function that builds a manage.py command line for the test's database."""
-    monkeypatch.chdir(EXAMPLE)
-    monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}:{Path(__file__).parent}")
-    monkeypatch.delenv("PGDATABASE", raising=False)
-    if "://" in database:
-        given = conninfo_to_dict(database)
-        monkeypatch.setenv("PGDATABASE", str(given.pop("dbname")))
-        for name, value in given.items():
-            monkeypatch.setenv(f"PG{name.upper()}", str(value))
-    else:
-        monkeypatch.setenv("SHOP_DB", database)
-    return lambda *arguments: [python, "manage.py", *arguments]
-
-
-def output(command: list[str]) -> str:
-    done = subprocess.run(command, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 0, done.stderr
-    return done.stdout + done.stderr
 
 
 def test_the_example_projects_tests_pass(manage: Manage) -> None:
@@ -92,16 +54,6 @@ def test_migrate_upgrades_the_schema_of_the_previous_release(
         for _ in range(2):
             output(manage("migrate"))
             assert connection.execute(version).fetchall() == [(alkstore.__version__,)]
-
-
-@contextmanager
-def running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
-    environ = {**os.environ, "PYTHONUNBUFFERED": "1"}
-    with subprocess.Popen(command, stdout=subprocess.PIPE, text=True, env=environ) as process:
-        try:
-            yield process
-        finally:
-            process.kill()
 
 
 @pytest.fixture

@@ -5,7 +5,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.django.test_django import database, manage, output, python
+from tests.python.helpers.django_example import database, manage, output, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
 

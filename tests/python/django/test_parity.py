@@ -4,9 +4,9 @@ import sys
 
 import pytest
 
-from tests.python.django.test_django import Manage, output
-from tests.python.django.test_django import database as database
-from tests.python.django.test_django import manage as manage
+from tests.python.helpers.django_example import Manage, output
+from tests.python.helpers.django_example import database as database
+from tests.python.helpers.django_example import manage as manage
 
 
 @pytest.fixture

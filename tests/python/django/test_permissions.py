@@ -11,7 +11,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.harness.pythons import ROOT
-from tests.python.django.test_django import database, python
+from tests.python.helpers.django_example import database, python
 
 __all__ = ["database", "python"]  # fixtures
 

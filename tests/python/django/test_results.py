@@ -4,7 +4,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.django.test_django import Manage, database, manage, output, python
+from tests.python.helpers.django_example import Manage, database, manage, output, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
 

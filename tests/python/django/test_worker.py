@@ -17,7 +17,7 @@ import pytest
 import alkstore
 from alkstore.taskcore.schedules.periodic import stored_schedules
 from tests.harness.pythons import ROOT
-from tests.python.django.test_django import EXAMPLE, database, manage, output, python, running
+from tests.python.helpers.django_example import EXAMPLE, database, manage, output, python, running
 from tests.python.helpers.waiting import until
 
 __all__ = ["database", "manage", "python"]  # fixtures

@@ -20,7 +20,7 @@ from sqlalchemy import Engine
 
 import alkstore
 from alkstore.tasks import App
-from tests.python.documents.test_readme import (
+from tests.python.helpers.manual import (
     BLOCK,
     blocks,
     lines,

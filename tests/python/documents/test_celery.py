@@ -15,7 +15,7 @@ from alkstore.tasks.app import TaskOptions
 from alkstore.tasks.task import CallOptions
 from alkstore.worker import JobInterrupted
 from tests.python.documents.guides import django_project, granted, read
-from tests.python.documents.test_readme import blocks, on_target, run_with_log
+from tests.python.helpers.manual import blocks, on_target, run_with_log
 
 PAGE = read("guides/celery", "python")
 ROWS = re.findall(r"^\| (?!Celery ).* \| (.*) \| (.*) \|$", PAGE, re.MULTILINE)

@@ -13,10 +13,10 @@ import pytest
 import alkstore
 from alkstore.cli import main as cli
 from alkstore.cli.sqlite_utils_commands import commands
-from tests.python.cli.test_database_selection import GRANTS, parsers
-from tests.python.documents.test_readme import BLOCK, ROOT, lines, run, sessions
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.command_list import GRANTS, parsers
 from tests.python.helpers.commands import trouble
+from tests.python.helpers.manual import BLOCK, ROOT, lines, run, sessions
 
 PAGE = (ROOT / "docs/reference/cli.md").read_text()
 

@@ -12,8 +12,8 @@ import pytest
 import alkstore
 from alkstore.cli import main as cli
 from tests.harness import pgbouncer
-from tests.python.documents.test_readme import ROOT, blocks
 from tests.python.helpers import commands
+from tests.python.helpers.manual import ROOT, blocks
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running
 

@@ -10,8 +10,8 @@ from flask import Flask
 from starlette.applications import Starlette
 
 import alkstore
-from tests.python.documents.test_readme import BLOCK, ROOT, URL
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
+from tests.python.helpers.manual import BLOCK, ROOT, URL
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")

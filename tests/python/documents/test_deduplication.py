@@ -18,8 +18,8 @@ from tests.python.documents.guides import (
     read,
     run_sql,
 )
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/deduplication", "python", "sql")
 

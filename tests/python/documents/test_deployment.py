@@ -19,7 +19,7 @@ from alkstore.runner.options import add_options, read_options
 from tests.python.documents.guides import (
     read,
 )
-from tests.python.documents.test_readme import (
+from tests.python.helpers.manual import (
     blocks,
 )
 from tests.python.helpers.waiting import until

@@ -8,7 +8,7 @@ from pathlib import Path
 from textwrap import indent
 
 from tests.python.documents.guides import django_project, read
-from tests.python.documents.test_readme import BLOCK, ROOT, run_with_log
+from tests.python.helpers.manual import BLOCK, ROOT, run_with_log
 
 PAGE = (ROOT / "docs/guides/django.md").read_text(encoding="utf-8")
 

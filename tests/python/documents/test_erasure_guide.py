@@ -1,8 +1,8 @@
 """The examples of docs/guides/erasure.md do what the page says."""
 
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.erasure import search
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/erasure", "python", "sql")
 

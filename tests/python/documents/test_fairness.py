@@ -8,7 +8,7 @@ import alkstore
 from alkstore.cli import main as cli
 from alkstore.testing import enqueued
 from tests.python.documents.guides import loaded, read
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import execute
 
 PAGE = read("guides/fairness", "python", "sh", "sql")

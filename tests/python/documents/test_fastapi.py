@@ -23,7 +23,7 @@ import alkstore
 from alkstore.testing import adrain, enqueued
 from tests.harness import pgbouncer
 from tests.python.documents.guides import granted, read
-from tests.python.documents.test_readme import blocks, run_python
+from tests.python.helpers.manual import blocks, run_python
 from tests.python.helpers.waiting import until
 
 PAGE = read("guides/fastapi", "python")

@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.python.documents.guides import DOCS
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 GUIDES = sorted(DOCS.glob("guides/*.md"))
 

@@ -8,7 +8,7 @@ import pytest
 
 from alkstore.cli.main import main
 from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/history", "python", "sql")
 

@@ -6,8 +6,8 @@ import psycopg
 import pytest
 
 from tests.python.documents.guides import read, run_sql
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.erasure import search
+from tests.python.helpers.manual import blocks
 
 PAGE = read("operations/incidents", "sql")
 QUERY_GRANTS, ACTION_GRANTS = PAGE.split("and the actions need")

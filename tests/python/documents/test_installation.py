@@ -11,16 +11,14 @@ from packaging.requirements import Requirement
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
-from tests.python.documents import test_readme
-from tests.python.documents.test_readme import BLOCK, ROOT, URL, blocks, run
 from tests.python.helpers import commands
+from tests.python.helpers.manual import BLOCK, ROOT, URL, blocks, run
+from tests.python.helpers.manual import checkout as checkout
 
 PAGE = (ROOT / "docs/guides/installation.md").read_text()
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 # The PGOPTIONS example needs an administrator role: see postgres/test_without_superuser.py.
 PIP, INSTALL, PLAIN_SQL, PIPE, _PGOPTIONS, OTHER_SCHEMA = blocks(PAGE, "sh")
-
-checkout = test_readme.checkout
 
 
 def test_every_block_is_in_a_tested_language() -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from alkstore import Snooze, Store
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/locks", "python", "sql")
 

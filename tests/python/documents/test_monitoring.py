@@ -16,11 +16,11 @@ import alkstore
 from alkstore.ops.connections import connect_views
 from alkstore.ops.metrics import read_metrics
 from tests.harness.contract import clauses
-from tests.python.cli.test_metrics import Samples, samples
-from tests.python.documents.test_readme import BLOCK, ROOT, blocks, sessions
 from tests.python.helpers.check_ins import check_in, check_in_tasks
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, trouble
+from tests.python.helpers.manual import BLOCK, ROOT, blocks, sessions
+from tests.python.helpers.metrics import Samples, samples
 from tests.python.helpers.workers import execute
 
 PAGE = (ROOT / "docs/operations/monitoring.md").read_text()

@@ -6,7 +6,7 @@ from datetime import UTC, datetime, timedelta
 
 from alkstore import Store
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/ordering", "python", "sql")
 

@@ -14,8 +14,8 @@ import pytest
 
 from alkstore import Store
 from tests.harness.contract import clauses
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.languages import GUIDE
+from tests.python.helpers.manual import blocks
 
 POSTGRES, SQLITE, RECOVERY = blocks(GUIDE, "sql")
 POSTGRES_RECOVERY, SQLITE_RECOVERY = RECOVERY.split("\n", 1)

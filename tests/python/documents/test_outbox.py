@@ -3,22 +3,19 @@
 from __future__ import annotations
 
 import json
-import sqlite3
 import threading
 from collections.abc import Iterator
-from contextlib import closing
 from http.server import BaseHTTPRequestHandler, HTTPServer
 from types import ModuleType
 from typing import Any
 
-import psycopg
 import pytest
 from sqlalchemy import event
 
 import alkstore
 from alkstore.testing import drain
-from tests.python.documents.guides import granted, loaded, read
-from tests.python.documents.test_readme import ACCOUNT, blocks, run_python, stop_when
+from tests.python.documents.guides import loaded, read
+from tests.python.helpers.manual import ACCOUNT, blocks, run_python, run_sql, stop_when
 
 PAGE = read("guides/outbox", "python", "sql")
 RECEIVER = "http://localhost:8000"
@@ -91,26 +88,6 @@ def test_a_named_outbox_is_delivered(
     monkeypatch.setattr(alkstore.StopToken, "on_signals", lambda: stop_when(target, delivered))
     run_python(blocks(PAGE, "python")[-1], target, vars(page) | {"__name__": "__main__"})
     assert receiver.arrived == [("/mails", '"shop-1"', b'{"to": 8}')] * 2
-
-
-def run_sql(text: str, engine: str, target: str) -> list[list[Any]]:
-    """Run one engine's SQL blocks with the grants that `text` names, and return each one's rows."""
-    assert all(
-        block.startswith(("-- PostgreSQL\n", "-- SQLite\n")) for block in blocks(text, "sql")
-    )
-    label = "-- SQLite" if engine == "sqlite" else "-- PostgreSQL"
-    with granted(text, target) as url:
-        connection: Any = (
-            sqlite3.connect(url, isolation_level=None)
-            if engine == "sqlite"
-            else psycopg.connect(url, autocommit=True)
-        )
-        with closing(connection):
-            return [
-                [row for sql in block.strip().split(";\n") for row in connection.execute(sql)]
-                for block in blocks(text, "sql")
-                if block.startswith(label)
-            ]
 
 
 def test_sql_claims_a_message_and_retries_it_after_a_crash(

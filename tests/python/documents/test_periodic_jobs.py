@@ -12,8 +12,8 @@ import pytest
 import alkstore
 from alkstore.testing import enqueued
 from tests.python.documents.guides import granted, loaded, read
-from tests.python.documents.test_readme import blocks, checkout, run, run_with_log
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.manual import blocks, checkout, run, run_with_log
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 

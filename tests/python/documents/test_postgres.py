@@ -11,7 +11,7 @@ import pytest
 from psycopg import sql
 
 from alkstore.engines.installers import installer
-from tests.python.documents.test_readme import ROOT, blocks
+from tests.python.helpers.manual import ROOT, blocks
 
 PAGES = ("guides/installation.md", "operations/postgres.md", "operations/backups.md")
 ROLES = ("alkstore_owner", "website", "shop", "mailer", "cron", "monitor", "dba")

@@ -15,8 +15,8 @@ import alkstore
 from alkstore.cli import main as cli
 from alkstore.testing import drain
 from tests.python.documents.guides import loaded, read
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import execute
 
 PAGE = read("guides/rate-limits", "python", "sh", "sql")

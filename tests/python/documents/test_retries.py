@@ -16,8 +16,8 @@ from alkstore import Retry
 from alkstore.cli import main as cli
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import loaded, read
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import START, Clock
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/retries", "python", "sh")
 

@@ -6,8 +6,8 @@ import psycopg
 import pytest
 
 from tests.python.documents.guides import AT_ONCE, at_once, for_engine, granted, read, run_sql
-from tests.python.documents.test_readme import blocks
 from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import count, is_gone
 
 PAGE = read("guides/sql", "sql")

@@ -14,7 +14,7 @@ import pytest
 import alkstore
 from alkstore.engines.installers import installer
 from tests.harness import sqlite_matrix
-from tests.python.documents.test_readme import (
+from tests.python.helpers.manual import (
     ACCOUNT,
     BLOCK,
     ROOT,

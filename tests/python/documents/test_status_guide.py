@@ -9,7 +9,7 @@ from alkstore import Retry, Store
 from alkstore.cli.main import main
 from alkstore.tasks import App
 from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks, run_python
+from tests.python.helpers.manual import blocks, run_python
 
 PAGE = read("guides/status", "python", "sql")
 

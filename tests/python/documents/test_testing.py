@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.python.documents.guides import loaded, read
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/testing", "python")
 

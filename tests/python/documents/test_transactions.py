@@ -12,7 +12,7 @@ from sqlalchemy.exc import IntegrityError
 import alkstore
 from alkstore.testing import enqueued
 from tests.python.documents.guides import create_table, for_engine, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import execute
 
 PAGE = read("guides/transactions", "python", "sql")

@@ -13,8 +13,8 @@ from alkstore.engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
 from alkstore.tasks import App
 from tests.harness import releases
 from tests.python.documents.guides import read
-from tests.python.documents.test_readme import blocks
-from tests.python.sql.postgres.test_upgrade import install_release
+from tests.python.helpers.manual import blocks
+from tests.python.helpers.postgres_upgrade import install_release
 
 PAGE = read("operations/troubleshooting", "text")
 

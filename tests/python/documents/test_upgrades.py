@@ -12,8 +12,8 @@ from psycopg import errors
 
 import alkstore
 from tests.harness import releases
-from tests.python.sql.postgres.test_upgrade import install_release
-from tests.python.tools.test_public_surface import FROZEN, sql_surface
+from tests.python.helpers.postgres_upgrade import install_release
+from tests.python.helpers.sql_surface import FROZEN, sql_surface
 
 PAGE = (releases.ROOT / "docs/operations/upgrades.md").read_text()
 VERSIONS = releases.releases()[: releases.releases().index(FROZEN[0]) + 1]

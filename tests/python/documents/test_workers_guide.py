@@ -11,7 +11,7 @@ import pytest
 
 from alkstore import Store
 from tests.python.documents.guides import granted, read
-from tests.python.documents.test_readme import blocks, on_target
+from tests.python.helpers.manual import blocks, on_target
 from tests.python.helpers.waiting import until
 
 PAGE = read("guides/workers", "python", "sh")

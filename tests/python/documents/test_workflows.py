@@ -10,7 +10,7 @@ import pytest
 from alkstore import Store
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import blocks
 
 PAGE = read("guides/workflows", "python", "sql")
 

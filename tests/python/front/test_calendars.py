@@ -11,9 +11,9 @@ import pytest
 from tests.harness import front
 from tests.harness.front import rows
 from tests.python.helpers.clock import START, Clock, after
+from tests.python.helpers.notifications import Listener
 from tests.python.helpers.outage import outage
 from tests.python.helpers.waiting import until
-from tests.python.sql.postgres.test_notifications import Listener
 
 OLD, NEW = "b", "a"  # queues on shard 0 and on shard 1
 FIRE = "SELECT FROM alkstore.fire_schedules()"

@@ -16,11 +16,9 @@ from tests.python.conftest import Databases
 from tests.python.front.target import CANNOT_HOLD, DIRECTORY
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.every_call import make_every_call
+from tests.python.helpers.notifications import Listener, is_heard
 from tests.python.helpers.outage import outage
-from tests.python.helpers.roles import KINDS, Roles
-from tests.python.sql.postgres.test_notifications import Listener
-from tests.python.sql.postgres.test_notify_always import is_heard
-from tests.python.sql.postgres.test_upgrade import (
+from tests.python.helpers.postgres_upgrade import (
     CLAIM_CALLS,
     LIMIT_VIEWS,
     assert_a_claim_of_0_10_0_is_recorded,
@@ -30,6 +28,7 @@ from tests.python.sql.postgres.test_upgrade import (
     assert_roles_of_0_11_0_can_serve_tenants,
     rights,
 )
+from tests.python.helpers.roles import KINDS, Roles
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """

@@ -11,7 +11,7 @@ from psycopg.conninfo import make_conninfo
 import alkstore
 from tests.harness.front import rows, shards_of
 from tests.python.conftest import Databases
-from tests.python.documents.test_readme import ROOT, blocks, run
+from tests.python.helpers.manual import ROOT, blocks, run
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 

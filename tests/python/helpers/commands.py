@@ -5,17 +5,21 @@ from __future__ import annotations
 import io
 import json
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any
 
 import pytest
 
 import alkstore
+from alkstore import Store
 from alkstore.cli import main as cli
+from alkstore.cli.commands.work import ShellHandler
 from alkstore.engines.installers import SCHEMA_VERSION
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.workers import running
 
 Command = Callable[..., tuple[int, str, str]]
 
@@ -81,3 +85,12 @@ def trouble(store: alkstore.Store, clock: Clock) -> None:
     store.queue("reports").enqueue([], delay_s=100_000)
     clock.advance(20)
     check_in(store, "host-2:5", "emails", 8, busy=1, done=3, retried=1)
+
+
+@contextmanager
+def working(store: Store, command: ShellHandler, **options: Any) -> Iterator[None]:
+    try:
+        with running(store, {"q": command}, **options):
+            yield
+    finally:
+        command.kill()

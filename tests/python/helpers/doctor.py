@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import itertools
+from contextlib import closing
 from typing import Any
 
 import psycopg
@@ -51,3 +52,8 @@ class DoctorDatabase:
 def behind(remedy: str) -> str:
     """Return the follow-up statement in a remedy's trailing comment."""
     return remedy.partition(";  -- ")[2].partition(": ")[2]
+
+
+def connect(doctor_db: DoctorDatabase, name: str = "") -> closing[psycopg.Connection]:
+    """Open another session, which the test may terminate."""
+    return closing(psycopg.connect(doctor_db.url, autocommit=True, application_name=name))

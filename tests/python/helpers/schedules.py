@@ -38,3 +38,10 @@ def last_errors(store: Store, engine: str) -> dict[str, str | None]:
 def boundaries(store: Store, queue: str = "q") -> list[datetime]:
     """Claim all jobs in a queue and return their run_at times."""
     return [job.run_at for job in store.queue(queue).claim_batch("w", 100_000)]
+
+
+# Makes the schedules look as if they were created an hour ago.
+LONG_AGO = {
+    "sqlite": "UPDATE __alkstore_schedule_2 SET next_run_at = next_run_at - 3600",
+    "postgres": "UPDATE alkstore._schedule SET next_run_at = next_run_at - interval '1 hour'",
+}

@@ -13,7 +13,13 @@ from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_samples import Count, count_jobs, suggest_names
 from alkstore.ops.job_search import find_jobs, find_pages
 from alkstore.web import actions, pages
-from tests.python.helpers.batches import raise_after, record_results, set_batch_size
+from tests.python.helpers.batches import (
+    add_children,
+    batch,
+    raise_after,
+    record_results,
+    set_batch_size,
+)
 from tests.python.helpers.commands import feed, objects
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 from tests.python.helpers.job_mixes import cost
@@ -23,17 +29,6 @@ from tests.python.helpers.job_mixes import cost
 def views(store, target, clock):
     with connect_views(target, "alkstore") as views:
         yield views
-
-
-def add_children(store, queue, parent_id, count, child_queue="parts"):
-    child_ids = store.queue(child_queue).enqueue_batch(range(count))
-    assert store.queue(queue).add_children(parent_id, child_queue, child_ids)
-    return child_ids
-
-
-def batch(store, count, queue="reports", child_queue="parts", payload="report"):
-    parent_id = store.queue(queue).enqueue(payload)
-    return parent_id, add_children(store, queue, parent_id, count, child_queue)
 
 
 def listed(views, *arguments, **criteria):

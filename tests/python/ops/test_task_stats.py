@@ -9,8 +9,8 @@ from alkstore.ops.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
+from tests.python.helpers.dashboard import seen
 from tests.python.helpers.html import Page, client
-from tests.python.web.test_pages import seen
 
 
 @pytest.fixture

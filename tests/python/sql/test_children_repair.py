@@ -7,10 +7,10 @@ import subprocess
 from contextlib import closing
 from pathlib import Path
 
-import psycopg
 import pytest
 
 import alkstore
+from tests.python.helpers.lost_tables import lose
 
 
 def create_batch(target: str) -> None:
@@ -22,18 +22,6 @@ def create_batch(target: str) -> None:
         assert queue.add_children(1, "q", [2, 3])
         assert queue.cancel(3)
         assert queue.get_progress(1) == (1, 0, 1)
-
-
-def lose(engine: str, target: str, on_postgres: str, on_sqlite: str) -> None:
-    if engine == "postgres":
-        with psycopg.connect(target) as connection:
-            connection.execute(f"DROP TABLE alkstore.{on_postgres} CASCADE".encode())
-    else:
-        with closing(sqlite3.connect(target)) as database:
-            database.execute(f"DROP TABLE {on_sqlite}")
-    with pytest.raises(alkstore.MissingObjects):
-        alkstore.install(target)
-    assert alkstore.install(target, accept_data_loss=True)
 
 
 def assert_the_batch_runs(target: str) -> None:

@@ -19,7 +19,7 @@ from alkstore.calls import batches, bulk, payloads
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued
 from tests.harness import releases
-from tests.python.tasks.test_batches import both_modes, connect, declare, pending
+from tests.python.helpers.task_batches import both_modes, connect, declare, pending
 
 
 @pytest.fixture

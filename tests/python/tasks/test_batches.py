@@ -7,37 +7,18 @@ import subprocess
 import sys
 from contextlib import asynccontextmanager, closing, contextmanager
 from datetime import UTC, datetime
-from types import SimpleNamespace
 
 import aiosqlite
 import asyncpg
-import psycopg
 import pytest
 import sqlalchemy
 from sqlalchemy.orm import Session
 
-from alkstore import Child, Fail, InvalidOption, InvalidPayload, Progress, Retry
+from alkstore import Child, InvalidOption, InvalidPayload, Progress, Retry
 from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain, enqueued
 from tests.python.helpers.clock import Clock
-
-both_modes = pytest.mark.parametrize("is_async", [False, True], ids=["sync", "async"])
-
-
-def declare(app):
-    log = []
-
-    @app.task(name="finish", queue="reports")
-    def finish(label: str = "finish"):
-        log.append((label, current_job().children()))
-
-    @app.task(name="part", queue="parts")
-    def part(n: int):
-        if n < 0:
-            raise Fail("negative")
-        log.append(n)
-
-    return SimpleNamespace(app=app, log=log, finish=finish, part=part)
+from tests.python.helpers.task_batches import both_modes, connect, declare, pending
 
 
 @pytest.fixture
@@ -47,16 +28,6 @@ def shop(engine_app):
 
 def enqueue(batch, is_async, *args):
     return asyncio.run(batch.aenqueue(*args)) if is_async else batch.enqueue(*args)
-
-
-def pending(shop):
-    return len(enqueued(shop.finish)), len(enqueued(shop.part))
-
-
-def connect(target, autocommit):
-    if target.startswith("postgresql:"):
-        return closing(psycopg.connect(target, autocommit=autocommit))
-    return closing(sqlite3.connect(target, isolation_level=None if autocommit else ""))
 
 
 @both_modes

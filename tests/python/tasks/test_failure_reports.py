@@ -6,7 +6,7 @@ import pytest
 
 from alkstore import InvalidOption, Retry
 from alkstore.taskcore.execution.attempts import attempt
-from tests.python.tasks.test_middleware import tracing
+from tests.python.helpers.tracing import tracing
 
 __all__ = ["tracing"]  # a fixture
 

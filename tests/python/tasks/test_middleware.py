@@ -4,15 +4,13 @@ import asyncio
 from contextlib import contextmanager, suppress
 
 import pytest
-from opentelemetry.sdk.trace import TracerProvider
-from opentelemetry.sdk.trace.export import SimpleSpanProcessor
-from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
 from opentelemetry.trace import SpanKind
 
 from alkstore import InvalidOption, Retry, Snooze
 from alkstore.tasks import current_job
 from alkstore.tasks.tracing import OpenTelemetry
 from alkstore.testing import drain, enqueued
+from tests.python.helpers.tracing import tracing as tracing
 
 
 def test_middleware_surrounds_enqueueing_and_running(app):
@@ -63,14 +61,6 @@ def test_unusable_middleware_is_refused(app):
     ]:
         with pytest.raises(TypeError, match=advice):
             app.use(wrong)
-
-
-@pytest.fixture
-def tracing(app):
-    exporter, provider = InMemorySpanExporter(), TracerProvider()
-    provider.add_span_processor(SimpleSpanProcessor(exporter))
-    app.use(OpenTelemetry(provider))
-    return provider.get_tracer("test"), exporter.get_finished_spans
 
 
 @pytest.mark.parametrize("is_async", [False, True])

@@ -7,16 +7,14 @@ from __future__ import annotations
 
 import re
 import shutil
-import sqlite3
-from contextlib import closing
 from functools import partial
 
-import psycopg
 import pytest
 
 import alkstore
 from tests.harness import releases
 from tests.harness.releases import ROOT
+from tests.python.helpers.sql_surface import FROZEN, sql_surface
 from tests.releases.surface import package, python, removals, sql
 
 # Findings that break no program, by release.
@@ -24,17 +22,6 @@ EXCEPTIONS = {
     # 0.2.0 renamed this parameter to `store`. Both keywords work, and so does the position.
     "0.1.0": ["python alkstore:Lock: calls is no longer at position 1"],
 }
-# The releases whose SQL shapes are frozen. docs/operations/upgrades.md lists the earlier changes.
-FROZEN = releases.releases()[releases.releases().index("0.8.1") :]
-
-
-def sql_surface(url, installer, postgres_change="", sqlite_change="", sqlite_types=False):
-    with psycopg.connect(url) as server, closing(sqlite3.connect(":memory:")) as file:
-        server.execute(installer("postgres") + postgres_change)
-        file.executescript(installer("sqlite") + sqlite_change)
-        surface = sql.of_postgres(server) | sql.of_sqlite(file, sqlite_types)
-        server.rollback()
-    return surface
 
 
 @pytest.fixture(scope="module")

@@ -1,9 +1,9 @@
 """The Batches page, and the reasons why a batch waits."""
 
 from alkstore.web import batch_pages, pages
+from tests.python.helpers.batches import add_children, batch
 from tests.python.helpers.check_ins import check_in
-from tests.python.ops.test_job_batches import add_children, batch
-from tests.python.web.test_pages import seen
+from tests.python.helpers.dashboard import seen
 
 
 def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, monkeypatch):

@@ -4,8 +4,8 @@ import pytest
 
 from alkstore import web
 from tests.python.helpers.batches import bury, dead_ids
+from tests.python.helpers.dashboard import confirm, get, ids, on_sqlite, post
 from tests.python.helpers.html import client
-from tests.python.web.test_job_list import confirm, get, ids, on_sqlite, post
 
 
 @pytest.fixture

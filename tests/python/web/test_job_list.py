@@ -12,35 +12,13 @@ from alkstore.ops.views import COUNTS, Views
 from alkstore.web import pages as pages_module
 from tests.python.helpers.batches import bury, dead_ids
 from tests.python.helpers.commands import trouble
-from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
-
-on_sqlite = pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
+from tests.python.helpers.dashboard import confirm, get, ids, on_sqlite, post
+from tests.python.helpers.html import Page, client
 
 
 @pytest.fixture
 def app(target, store, clock):
     return client(web.app(target, write=True))
-
-
-def get(app, url):
-    answer = app.get(f"/{url}")
-    assert answer.status_code == 200, answer.text
-    return Page(answer.text)
-
-
-def post(app, url, **fields):
-    return app.post(f"/{url}", data=fields, headers=SAME_ORIGIN_HEADERS)
-
-
-def ids(page):
-    return sorted(int(row[0]) for row in page.rows[1:])
-
-
-def confirm(app, page):
-    """Submit a confirmation page, and return the URL to which it redirects."""
-    answer = post(app, *page.forms, **page.fields)
-    assert answer.status_code == 303, answer.text
-    return answer.headers["location"]
 
 
 @pytest.mark.slow

@@ -1,7 +1,7 @@
 """Queue limits on the dashboard."""
 
+from tests.python.helpers.dashboard import seen
 from tests.python.helpers.limited_queues import HELD, create_limited_queues
-from tests.python.web.test_pages import seen
 
 
 def test_the_overview_and_a_queue_page_show_limits(target, store, clock):

@@ -16,18 +16,12 @@ from alkstore.web.pages import quantile_range
 from alkstore.web.rendering import task_call
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import trouble
+from tests.python.helpers.dashboard import seen
 from tests.python.helpers.html import Page, client
 from tests.python.helpers.roles import PASSWORD, Roles
 from tests.python.helpers.sample_data import TRACEBACK, create_sample_data
 
 EVIL = "<img src=x onerror=alert(1)>'\"&\n\u202e{{ 'a' * 9 }}"
-
-
-def seen(target: str, path: str, **options: bool) -> Page:
-    """Fetch a page from a new application, which has an empty cache."""
-    answer = client(web.app(target, **options)).get(path)
-    assert answer.status_code == 200
-    return Page(answer.text)
 
 
 @pytest.fixture

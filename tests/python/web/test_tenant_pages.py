@@ -2,8 +2,8 @@
 
 from alkstore import web
 from alkstore.web.rendering import page_url
+from tests.python.helpers.dashboard import seen
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
-from tests.python.web.test_pages import seen
 
 ODD = "a/../b'\"\n<script>"
 

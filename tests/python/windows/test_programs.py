@@ -10,7 +10,7 @@ import httpx2
 import pytest
 
 from tests.harness.wine import ROOT
-from tests.python.documents.test_readme import QUICKSTART, README, blocks
+from tests.python.helpers.manual import QUICKSTART, README, blocks
 from tests.python.helpers.waiting import until
 from tests.python.windows.conftest import Windows
 

@@ -15,6 +15,7 @@ import pytest
 
 import alkstore
 from alkstore import AsyncJobHandle, AsyncStore, Fail, JobHandle, Retry, StopToken, Store, Worker
+from tests.python.helpers.endings import ENDINGS
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     Gate,
@@ -28,7 +29,6 @@ from tests.python.helpers.workers import (
     until_heartbeat,
     warnings,
 )
-from tests.python.worker.test_worker import ENDINGS
 
 pytestmark = [
     pytest.mark.usefixtures("loop_kind"),

@@ -14,6 +14,9 @@ import pytest
 
 import alkstore
 from alkstore import Fail, InvalidName, InvalidOption, JobHandle, Retry, Store, Worker
+from tests.python.helpers.endings import (
+    ENDINGS,
+)
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Calls, Gate, is_gone, record, running, settled, warnings
 
@@ -108,41 +111,6 @@ def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
         assert (job.state, job.retry_error) == ("pending", error)
         assert timedelta(seconds=580) < job.run_at - datetime.now(UTC) <= timedelta(seconds=600)
     assert [" is dead " in text for text in warnings(caplog)] == [True, True]
-
-
-class Unreadable(Exception):
-    def __str__(self) -> str:
-        raise RuntimeError("no text")
-
-
-class UnreadableFail(Fail):
-    def __str__(self) -> str:
-        raise RuntimeError("no text")
-
-
-class RetryWithoutDelay(Retry):
-    def __init__(self) -> None:
-        Exception.__init__(self, "no delay")
-
-
-LONG = "x" * 1_000_000
-
-ENDINGS: list[tuple[BaseException, str]] = [
-    (SystemExit(3), "SystemExit: 3"),
-    (KeyboardInterrupt(), "KeyboardInterrupt"),
-    (GeneratorExit(), "GeneratorExit"),
-    (MemoryError(), "MemoryError"),
-    (alkstore.StoreClosed("another one"), "alkstore.errors.StoreClosed: another one"),
-    (Unreadable(), f"{__name__}.Unreadable: <exception str() failed>"),
-    (UnreadableFail(), "UnreadableFail"),
-    (RetryWithoutDelay(), "no delay"),
-    (Fail("a\0b"), "a"),
-    (Exception("a\0b"), "Exception: a"),
-    (Exception("\ud800"), "Exception: ?"),
-    (Fail("\ud800"), "?"),
-    (Fail(LONG), LONG[:65536]),
-    (Fail(ValueError("wrapped")), "wrapped"),
-]
 
 
 def test_any_exception_from_a_handler_is_recorded(

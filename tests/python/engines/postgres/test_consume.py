@@ -8,7 +8,6 @@ import threading
 import time
 from collections.abc import Iterator
 from contextlib import ExitStack, closing
-from typing import Any
 from urllib.parse import urlsplit
 
 import psycopg
@@ -22,6 +21,7 @@ from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.proxy import Proxy
 from tests.harness.server import Server
+from tests.python.helpers.backends import execute, kill
 from tests.python.helpers.consumers import (
     OBSERVED,
     Consumer,
@@ -29,7 +29,6 @@ from tests.python.helpers.consumers import (
     assert_no_flood,
     ignore_other_transactions,
     listening,
-    observer,
     until_idle,
 )
 from tests.python.helpers.roles import Roles
@@ -50,19 +49,8 @@ def short_waits(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(_postgres_connection, "_RESPONSE_TIMEOUT_S", 1.0)
 
 
-def execute(url: str, sql: str, *values: Any) -> list[Any]:
-    with observer(url) as connection:
-        cursor = connection.execute(sql.encode(), values)
-        return cursor.fetchall() if cursor.description else []
-
-
 def enqueue(url: str, payload: int, queue: str = "q") -> None:
     execute(url, "SELECT alkstore.enqueue(%s, %s)", queue, str(payload))
-
-
-def kill(url: str, *pids: int) -> None:
-    sql = "SELECT bool_and(pg_terminate_backend(pid, 20000)) FROM unnest(%s::int[]) pid"
-    assert execute(url, sql, list(pids)) == [(True,)]
 
 
 def others(url: str) -> list[str]:

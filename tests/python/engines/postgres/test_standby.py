@@ -17,11 +17,11 @@ from alkstore.engines import retries
 from alkstore.web.pages import PAGES
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
-from tests.python.documents.test_readme import ROOT, blocks, run_python
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import failure, run, trouble
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
+from tests.python.helpers.manual import ROOT, blocks, run_python
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate, is_gone, running
 

@@ -3,8 +3,7 @@
 import psycopg
 import pytest
 
-from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, Session
-from tests.python.sql.postgres.test_keys import STORE
+from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, STORE, Session
 
 DUE = DELAYED | {"run_at": "now", "due_at": "now"}
 EXHAUSTED = CLAIMED | {"attempts": "3", "claim_expires_at": "now - interval '1 s'", "due_at": "now"}

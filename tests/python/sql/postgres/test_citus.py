@@ -11,9 +11,9 @@ import alkstore
 from alkstore.tasks import App, Cron
 from tests.harness.server import Server
 from tests.lint.citus import MOVED
-from tests.python.documents.test_readme import ROOT, blocks, run
 from tests.python.helpers.citus import CITUS
 from tests.python.helpers.every_call import make_every_call
+from tests.python.helpers.manual import ROOT, blocks, run
 
 PAGE = (ROOT / "docs/operations/citus.md").read_text()
 

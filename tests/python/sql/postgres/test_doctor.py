@@ -14,13 +14,8 @@ import pytest
 from psycopg import pq
 
 from tests.harness.server import Server
-from tests.python.helpers.doctor import DoctorDatabase, behind
+from tests.python.helpers.doctor import DoctorDatabase, behind, connect
 from tests.python.helpers.waiting import until
-
-
-def connect(doctor_db: DoctorDatabase, name: str = "") -> closing[psycopg.Connection]:
-    """Open another session, which the test may terminate."""
-    return closing(psycopg.connect(doctor_db.url, autocommit=True, application_name=name))
 
 
 def test_a_slow_doctor_query_does_not_report_a_wrong_clock(doctor_db: DoctorDatabase) -> None:

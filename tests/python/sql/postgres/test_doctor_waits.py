@@ -8,10 +8,9 @@ from typing import Any
 import psycopg
 import pytest
 
-from tests.python.helpers.doctor import DoctorDatabase, behind
+from tests.python.helpers.doctor import DoctorDatabase, behind, connect
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
-from tests.python.sql.postgres.test_doctor import connect
 
 BLOCKED = "SELECT * FROM alkstore.doctor WHERE finding LIKE 'blocked %'"
 LOCK = "SELECT alkstore.acquire_lock('l', 'o', 600)"

@@ -10,7 +10,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from tests.python.documents.test_readme import ROOT
+from tests.python.helpers.manual import ROOT
 from tests.python.helpers.waiting import until
 
 Connection = psycopg.Connection[Any]

@@ -12,13 +12,12 @@ import pytest
 
 import alkstore
 from tests.harness.server import Server
-from tests.python.documents.test_periodic_jobs import PAGE
-from tests.python.documents.test_readme import blocks
+from tests.python.helpers.manual import ROOT, blocks
 from tests.python.helpers.schedules import boundaries
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
-WATCH, CRON = blocks(PAGE, "sql")[-2:]
+WATCH, CRON = blocks((ROOT / "docs/guides/periodic-jobs.md").read_text(), "sql")[-2:]
 
 
 def count(store: alkstore.Store) -> int:

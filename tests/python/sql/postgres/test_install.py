@@ -5,7 +5,6 @@ from __future__ import annotations
 import itertools
 import os
 import re
-import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
@@ -20,38 +19,18 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot, without_schema
+from tests.python.helpers.postgres_install import (
+    ALREADY,
+    UNINSTALL,
+    by_one_file,
+    by_psql,
+    ways,
+)
 from tests.python.helpers.waiting import until
-
-SOURCES = Path(__file__).parents[4] / "sql/postgres"
-UNINSTALL = (SOURCES / "uninstall.sql").read_text()
-ALREADY = f"alkstore {SCHEMA_VERSION} is already installed"
 
 _numbers = itertools.count(1)
 
 Install = Callable[[str], list[str]]
-
-
-def by_psql(url: str) -> list[str]:
-    """Install with psql, and return the notices."""
-    psql = ["psql", "-Xq", "-d", url, "-f", SOURCES / "install.sql"]
-    done = subprocess.run(psql, capture_output=True, text=True, env=os.environ | {"LC_ALL": "C"})
-    assert done.returncode == 0, done.stderr
-    assert done.stdout == ""
-    return re.findall("NOTICE:  (.*)", done.stderr)
-
-
-def by_one_file(url: str, schema: str | None = None) -> list[str]:
-    """Install with the single-file installer, and return the notices."""
-    notices: list[str] = []
-    with psycopg.connect(url, autocommit=True) as connection:
-        connection.add_notice_handler(lambda n: notices.append(n.message_primary or ""))
-        if schema is not None:
-            connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
-        connection.execute(installer("postgres").encode())
-    return notices
-
-
-ways = pytest.mark.parametrize("install", [by_psql, by_one_file])
 
 
 @pytest.fixture

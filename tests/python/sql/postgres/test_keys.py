@@ -4,19 +4,8 @@ from __future__ import annotations
 
 import pytest
 
-from tests.python.helpers.postgres_costs import CLAIM, READY, Session
+from tests.python.helpers.postgres_costs import CLAIM, READY, STORE, Session
 
-# Inserts jobs with a serial_key directly into the tables; n starts at 1.
-STORE = """
-    WITH added AS (
-        INSERT INTO alkstore._job (
-            queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s,
-            created_at, run_at, ready, due_at, serial_key)
-        SELECT 'q', '1', 0, 3, 300, 5, now, now, {ready}, '-infinity', {key}
-        FROM (SELECT alkstore._now() AS now) clock, generate_series(1, {count}) n
-        RETURNING id, serial_key)
-    INSERT INTO alkstore._keyed_job (job_id, queue, serial_key, turn)
-    SELECT id, 'q', serial_key, {turn} FROM added"""
 DONE = "SELECT alkstore.ack(queue, job_id, attempt) FROM alkstore.claim('q', 'w')"
 
 

@@ -11,8 +11,8 @@ import pytest
 
 import alkstore
 from tests.harness.server import Server
-from tests.python.documents.test_readme import ROOT
 from tests.python.helpers.doctor import DoctorDatabase
+from tests.python.helpers.manual import ROOT
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 

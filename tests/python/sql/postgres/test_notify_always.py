@@ -14,25 +14,18 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.notifications import (
+    CALLS,
+    BareListener,
+    enqueue,
+    is_heard,
+    told_by_calls,
+)
+from tests.python.helpers.postgres_upgrade import install_release
 from tests.python.helpers.roles import Roles
-from tests.python.sql.postgres.test_notifications import CALLS, Listener, enqueue, told_by_calls
-from tests.python.sql.postgres.test_upgrade import install_release
 
 UPGRADES = (Path(__file__).parents[4] / "docs/operations/upgrades.md").read_text()
 [OPT_OUT] = re.findall(r"```sql\n(SELECT alkstore.set_notify_default.*)\n```", UPGRADES)
-
-
-class BareListener(Listener):
-    """A listener that never calls wake_channel."""
-
-    def _channel(self, queue):
-        return queue
-
-
-def is_heard(url, caller):
-    with closing(BareListener(url, "q")) as listener:
-        enqueue(caller)
-        return listener.wakes() == ["q"]
 
 
 def connect(url):

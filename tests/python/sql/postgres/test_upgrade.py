@@ -16,37 +16,44 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from alkstore.tasks import App
 from tests.harness import releases
-from tests.harness.features import OWN, data_preserved, use_every_feature
+from tests.harness.features import OWN, data_preserved
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.old_batches import OLD_BATCHES, assert_old_batches_work
+from tests.python.helpers.postgres_install import ALREADY, UNINSTALL, by_one_file, by_psql, ways
+from tests.python.helpers.postgres_upgrade import (
+    CLAIM_CALLS,
+    DETAIL_VIEWS,
+    LIMIT_VIEWS,
+    SCHEDULE_VIEWS,
+    STATUS_CALLS,
+    TENANT_VIEWS,
+    TREND_VIEWS,
+    WAITING,
+    Connection,
+    assert_a_claim_of_0_10_0_is_recorded,
+    assert_a_reader_of_activity_sees_tasks,
+    assert_a_role_of_0_9_0_can_keep_calendars,
+    assert_roles_of_0_8_1_gain_the_new_calls,
+    assert_roles_of_0_11_0_can_serve_tenants,
+    create_role,
+    install_release,
+    rights,
+    set_clock,
+)
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until
-from tests.python.sql.postgres.test_install import ALREADY, UNINSTALL, by_one_file, by_psql, ways
 
 VERSIONS = releases.releases()
 OLDEST = VERSIONS[0]
 UNINSTALL_WITH_JOBS = f"SET alkstore.uninstall = 'with jobs'; {UNINSTALL}".encode()
 
-Connection = psycopg.Connection[tuple[object, ...]]
 Install = Callable[[str], list[str]]
-
-WAITING = """
-    FROM pg_locks l JOIN pg_database d ON d.oid = l.database AND d.datname = current_database()
-    WHERE NOT l.granted"""
 
 
 def upgraded(version: str = OLDEST) -> str:
     return f"upgrading alkstore from {version} to {SCHEMA_VERSION}"
-
-
-def install_release(version: str, url: str, schema: str = "alkstore", *, fill: bool = True) -> None:
-    with psycopg.connect(url, autocommit=True) as connection:
-        connection.execute("SELECT set_config('alkstore.schema', %s, false)", (schema,))
-        connection.execute(releases.installer(version, "postgres").encode())
-    if fill:
-        use_every_feature(url, schema)
 
 
 @pytest.fixture
@@ -127,15 +134,6 @@ def test_an_upgrade_preserves_the_callers_settings(old: Connection) -> None:
 # -- data and privileges ---------------------------------------------------------------------------
 
 
-def set_clock(connection: Connection, offset_s: int) -> None:
-    connection.execute(
-        f"""
-        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$
-          SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp())
-            + pg_catalog.make_interval(secs => {offset_s}) $$""".encode()
-    )
-
-
 def test_an_upgrade_preserves_jobs_in_every_state(old: Connection, old_url: str) -> None:
     set_clock(old, -100)
     for call in (
@@ -213,64 +211,6 @@ ORDER_VIEWS = {
     f"_jobs_by_{name}"
     for name in ("claim", "death", "due", "error", "expiry", "id", "queue_death", "serial_key")
 }
-# Every role that can claim jobs or read queue_stats gets these.
-LIMIT_VIEWS = {"limits", "limit_usage", "queue_settings"}
-# Every role that can read queue_stats gets these.
-TENANT_VIEWS = {"queue_totals", "tenant_stats"}
-# Every role that can read the schedules view gets these.
-SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
-DETAIL_VIEWS = {"live_job_details", "dead_job_details", "finished_job_details"}
-TREND_VIEWS = {"task_activity", "task_stats", "backlog_history"}
-STATUS_CALLS = {"get_status", "get_child_results"}
-# What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
-GAINED_BY_HAND = {
-    "FUNCTION alkstore.claim": {
-        "get_parent",
-        "claim_with_capacity",
-        "claim_with_key_prefetch",
-        "find_claims",
-        "queue_settings",
-        "shared_limits",
-        "_postponed_parents",
-        "active_tenants",
-    },
-    "FUNCTION alkstore.outbox_claim": {
-        "outbox_claim_with_capacity",
-        "outbox_claim_with_key_prefetch",
-        "find_claims",
-        "queue_settings",
-        "shared_limits",
-    },
-    "FUNCTION alkstore.ack": {"settle_batch", "set_result"},
-    "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result"},
-    "FUNCTION alkstore.cancel": {"cancel_batch"},
-    "FUNCTION alkstore.set_limit": {"set_shared_limit"},
-    "FUNCTION alkstore.check_in": {"check_in_tasks"},
-    "FUNCTION alkstore.discard": set(),
-    "FUNCTION alkstore.heartbeat": {"set_progress"},
-    "FUNCTION alkstore.enqueue": {"enqueue_batch"},
-    "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
-    "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings", "shared_limits"}
-    | TENANT_VIEWS,
-}
-CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
-
-
-def rights(connection: Connection, url: str) -> set[str]:
-    """Return the objects that the URL's role has privileges on."""
-    role = psycopg.conninfo.conninfo_to_dict(url)["user"]
-    rows = connection.execute(
-        """
-        SELECT o.name || CASE WHEN a.is_grantable THEN '*' ELSE '' END FROM (
-          SELECT proname, proacl FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace
-          UNION ALL
-          SELECT relname, relacl FROM pg_class WHERE relnamespace = 'alkstore'::regnamespace
-          UNION ALL SELECT 'USAGE', nspacl FROM pg_namespace WHERE nspname = 'alkstore'
-        ) o (name, acl), aclexplode(o.acl) a WHERE a.grantee = quote_ident(%s)::regrole""",
-        (role,),
-    )
-    return {str(name) for (name,) in rows}
 
 
 def test_roles_keep_their_privileges_and_gain_the_new_calls(roles: Roles, old: Connection) -> None:
@@ -370,76 +310,9 @@ def test_a_backup_role_of_0_8_1_can_still_dump(empty_pg_url: str) -> None:
         assert text.count(f"COPY alkstore.{table} ") == 1
 
 
-def create_role(roles: Roles, *objects: str) -> str:
-    """Create a role that can execute or read only these objects, and return its URL."""
-    url = roles.create()
-    name = psycopg.conninfo.conninfo_to_dict(url)["user"]
-    roles.owner.execute(f'GRANT USAGE ON SCHEMA alkstore TO "{name}"'.encode())
-    for item in objects:
-        privilege = "EXECUTE" if item.startswith("FUNCTION") else "SELECT"
-        roles.owner.execute(f'GRANT {privilege} ON {item} TO "{name}"'.encode())
-    return url
-
-
-def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
-    """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
-    worker = CLAIM_CALLS | {
-        "outbox_claim_with_capacity",
-        "outbox_claim_with_key_prefetch",
-        "settle_batch",
-        "get_history",
-        "is_notice",
-        "get_batch",
-    }
-    viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
-    viewer |= TENANT_VIEWS | DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
-    worker |= STATUS_CALLS | {"set_progress", "set_result", "check_in_tasks"}
-    viewer |= TREND_VIEWS | STATUS_CALLS | {"get_history"}
-    producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
-    operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
-    operator |= {"set_shared_limit", "erase_tenant", "purge_history"}
-    scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
-    scheduler |= {"trigger_run", "pause_schedule", "resume_schedule"}
-    expected = {
-        "producer": producer,
-        "worker": worker | {"child_jobs"},
-        "scheduler": scheduler,
-        "viewer": viewer | {"child_jobs", "get_job", "_postponed_parents"},
-        "operator": worker | scheduler | viewer | operator,
-    }
-    with closing(Roles(url)) as roles:
-        urls = {kind: roles.create(kind) for kind in expected}
-        urls |= {item: create_role(roles, item) for item in GAINED_BY_HAND}
-        before = {key: rights(roles.owner, role) for key, role in urls.items()}
-        upgrade()
-        changed = {key: rights(roles.owner, role) ^ before[key] for key, role in urls.items()}
-        if roles.owner.execute("SELECT to_regnamespace('alkstore_front')").fetchone() == (None,):
-            for kind in ("viewer", "operator"):  # A router's views do not call these functions.
-                expected[kind] |= {"_task_name", "_summarize_durations"}
-        assert changed == expected | GAINED_BY_HAND
-
-        roles.owner.execute("SELECT alkstore.enqueue('q', '1'), alkstore.outbox_enqueue('o', '2')")
-        with psycopg.connect(urls["FUNCTION alkstore.claim"], autocommit=True) as worker:
-            claim = "SELECT payload FROM alkstore.claim_with_capacity(%s, 'w')"
-            assert worker.execute(claim, ["q"]).fetchall() == [(1,)]
-            with pytest.raises(psycopg.Error, match=r"^invalid_name"):
-                worker.execute(claim, ["__alkstore_outbox_o"])
-            with pytest.raises(psycopg.errors.InsufficientPrivilege):
-                worker.execute("SELECT alkstore.outbox_claim_with_capacity('o', 'w')")
-
-
 def test_roles_of_0_8_1_gain_only_the_calls_that_replace_theirs(empty_pg_url: str) -> None:
     install_release("0.8.1", empty_pg_url)
     assert_roles_of_0_8_1_gain_the_new_calls(empty_pg_url, lambda: by_one_file(empty_pg_url))
-
-
-def assert_a_reader_of_activity_sees_tasks(url: str, upgrade: Callable[[], object]) -> None:
-    with closing(Roles(url)) as roles:
-        reader = create_role(roles, "TABLE alkstore.activity")
-        upgrade()
-        with psycopg.connect(reader) as connection:
-            for view in TREND_VIEWS:
-                assert connection.execute(f"SELECT * FROM alkstore.{view}").fetchall() == []
 
 
 def test_a_reader_of_activity_of_0_14_0_sees_tasks(empty_pg_url: str) -> None:
@@ -463,66 +336,14 @@ def test_a_role_of_0_15_0_without_enqueue_batch_can_enqueue_in_bulk(empty_pg_url
         ).fetchone() == (8,)
 
 
-def assert_a_role_of_0_9_0_can_keep_calendars(url: str, upgrade: Callable[[], object]) -> None:
-    """Grant the schedules of 0.9.0 to a role by hand, and use their successors after `upgrade`."""
-    with closing(Roles(url)) as roles:
-        role = create_role(roles, "FUNCTION alkstore.schedule", "TABLE alkstore.schedules")
-        upgrade()
-        with psycopg.connect(role, autocommit=True) as scheduler:
-            scheduler.execute("SELECT alkstore.set_schedule('s', 'c', 'q', '1', '{3000-01-01}')")
-            scheduler.execute("SELECT alkstore.extend_calendar('s', 'c', '{3001-01-01}')")
-            runs = """
-                SELECT runs_ahead
-                FROM alkstore.schedule_details JOIN alkstore.planned_runs USING (name)"""
-            assert scheduler.execute(runs).fetchall() == [(2,), (2,)]
-
-
 def test_a_role_of_0_9_0_can_keep_calendars(empty_pg_url: str) -> None:
     install_release("0.9.0", empty_pg_url)
     assert_a_role_of_0_9_0_can_keep_calendars(empty_pg_url, lambda: by_one_file(empty_pg_url))
 
 
-def assert_a_claim_of_0_10_0_is_recorded(url: str, upgrade: Callable[[], object]) -> None:
-    """Claim a job under 0.10.0, and end it with history and notices after `upgrade`."""
-    with closing(Roles(url)) as roles:
-        operator = roles.create("operator")
-        roles.owner.execute("SELECT alkstore.enqueue('q', '1')")
-        [(job_id,)] = roles.owner.execute("SELECT job_id FROM alkstore.claim('q', 'w')")
-        upgrade()
-        with psycopg.connect(operator, autocommit=True) as connection:
-            connection.execute("SELECT alkstore.set_history('q', 60)")
-            connection.execute("SELECT alkstore.set_dead_notice('q', 'q')")
-            connection.execute("SELECT alkstore.fail('q', %s, 1)", [job_id])
-            history = "SELECT job_id, outcome FROM alkstore.job_history"
-            assert connection.execute(history).fetchall() == [(job_id, "dead")]
-            notice = "SELECT payload -> 'job_id' FROM alkstore.claim('q', 'w')"
-            assert connection.execute(notice).fetchall() == [(job_id,)]
-
-
 def test_a_claim_of_0_10_0_is_recorded(empty_pg_url: str) -> None:
     install_release("0.10.0", empty_pg_url)
     assert_a_claim_of_0_10_0_is_recorded(empty_pg_url, lambda: by_one_file(empty_pg_url))
-
-
-def assert_roles_of_0_11_0_can_serve_tenants(url: str, upgrade: Callable[[], object]) -> None:
-    """Limit a queue and claim from a tenant under 0.11.0, and limit the tenants after `upgrade`."""
-    with closing(Roles(url)) as roles:
-        worker, viewer = roles.create("worker"), roles.create("viewer")
-        roles.owner.execute("""
-            SELECT alkstore.set_limit('q', 5), alkstore.enqueue_batch('q/tenant=a', '[1, 2, 3]');
-            SELECT alkstore.claim('q/tenant=a', 'w')""")
-        upgrade()
-        roles.owner.execute("SELECT alkstore.set_limit('q/tenant=', 2)")
-        with psycopg.connect(worker, autocommit=True) as connection:
-            claim = "SELECT payload FROM alkstore.active_tenants('q') t, alkstore.claim(t, 'w', 9)"
-            assert connection.execute(claim).fetchall() == [(2,)]
-            limits = f"SELECT queue, concurrency FROM alkstore.limits WHERE {OWN} ORDER BY queue"
-            assert connection.execute(limits).fetchall() == [("q", 5), ("q/tenant=", 2)]
-        with psycopg.connect(viewer, autocommit=True) as connection:
-            stats = """
-                SELECT tenants, tenant, t.processing
-                FROM alkstore.queue_totals JOIN alkstore.tenant_stats t USING (queue)"""
-            assert connection.execute(stats).fetchall() == [(1, "a", 2)]
 
 
 def test_roles_of_0_11_0_can_serve_tenants(empty_pg_url: str) -> None:

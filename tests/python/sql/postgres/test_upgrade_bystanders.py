@@ -12,9 +12,9 @@ from psycopg.errors import LockNotAvailable
 from alkstore.engines.installers import installer
 from tests.harness import releases
 from tests.harness.features import OWN
+from tests.python.helpers.postgres_upgrade import Connection, install_release
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.waiting import until
-from tests.python.sql.postgres.test_upgrade import Connection, install_release
 
 # Every writing call. Each takes its table locks whether or not it finds a row to change.
 CALLS = (

@@ -16,8 +16,8 @@ from alkstore.engines.installers import SCHEMA_VERSION, installer, parse_version
 from tests.harness import releases
 from tests.harness.features import OWN, SKIP_IDS
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.postgres_upgrade import WAITING, install_release, set_clock
 from tests.python.helpers.waiting import until
-from tests.python.sql.postgres.test_upgrade import WAITING, install_release, set_clock
 
 # Setup: the first script runs with the clock a minute in the past, and the second at the present.
 BEFORE = (

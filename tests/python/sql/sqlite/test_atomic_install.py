@@ -14,7 +14,7 @@ from alkstore.cli.main import main
 from tests.harness import releases
 from tests.lint.sqlite import schema
 from tests.python.helpers.shared_sqlite import connect, rows
-from tests.python.sql.sqlite.test_upgrade import everything, statements
+from tests.python.helpers.sqlite_upgrade import everything, statements
 
 BARE = alkstore.installer("sqlite", transaction=False)
 STATEMENTS = statements(BARE)

@@ -9,7 +9,7 @@ import apsw
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.sql.sqlite.test_plans import DELAYED, READY, Database
+from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
 
 CHECK_IN = "INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1)"
 REPORT = """INSERT INTO alkstore_check_in_tasks VALUES ('q', '[{"task": "0", "done": 1}]')"""

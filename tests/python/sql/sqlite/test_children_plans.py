@@ -2,12 +2,17 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
-
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.sql.sqlite.test_plans import CLAIM, READY, SWEEP, Database, by_id
+from tests.python.helpers.sqlite_plans import (
+    CLAIM,
+    READY,
+    SWEEP,
+    Database,
+    by_id,
+    with_any_statistics,
+)
 
 # Job 1 is the parent, and all other jobs are its children.
 CALLS = {
@@ -53,15 +58,6 @@ def test_calls_cost_the_same_with_100_and_with_20000_children() -> None:
         database.mislead(statistics)
         many = database.costs(CALLS)
         assert {name: steps for name, steps in many.items() if steps > few[name] + 50} == {}
-
-
-def with_any_statistics(database: Database) -> Iterator[str]:
-    yield "none"
-    database.connection.execute("ANALYZE")
-    yield "accurate"
-    for name, statistics in STATISTICS.items():
-        database.mislead(statistics)
-        yield name
 
 
 @pytest.mark.parametrize("shape", SHAPES)

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from tests.python.sql.sqlite.test_plans import CLAIM, NEXT_DUE, READY, Database, by_id
+from tests.python.helpers.sqlite_plans import CLAIM, NEXT_DUE, READY, Database, by_id
 
 ENQUEUE = """
     INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key)

@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.sql.sqlite.test_plans import CLAIM, DELAYED, NEXT_DUE, READY, Database, by_id
+from tests.python.helpers.sqlite_plans import CLAIM, DELAYED, NEXT_DUE, READY, Database, by_id
 
 USAGE = "SELECT held_by FROM alkstore_limit_usage"
 # For each limit: the arguments of set_limit, and next_due once eight jobs are claimed.

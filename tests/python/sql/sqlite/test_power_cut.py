@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import apsw
 import pytest
 
-from tests.python.sql.sqlite.test_crash import Told, audit, begun, payload, prepare
+from tests.python.helpers.sqlite_crash import Told, audit, begun, payload, prepare
 
 SECTOR = 512  # the unit that a disk writes atomically
 

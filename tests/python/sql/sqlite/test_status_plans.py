@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.python.helpers.sqlite_costs import StepCounter
-from tests.python.sql.sqlite.test_children_plans import with_any_statistics
+from tests.python.helpers.sqlite_plans import with_any_statistics
 
 # Six jobs after the ID :id: a parent, its child with a result, and one in each other state.
 GROUP = """

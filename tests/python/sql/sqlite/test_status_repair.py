@@ -8,7 +8,7 @@ import pytest
 
 import alkstore
 from tests.python.helpers.erasure import search
-from tests.python.sql.test_children_repair import lose
+from tests.python.helpers.lost_tables import lose
 
 
 @pytest.mark.parametrize(

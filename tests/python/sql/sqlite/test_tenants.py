@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from tests.harness import releases
-from tests.python.sql.sqlite.test_plans import DELAYED, READY, Database
+from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
 
 
 def test_calls_cost_the_same_behind_any_backlog() -> None:

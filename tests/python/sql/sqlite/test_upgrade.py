@@ -28,6 +28,7 @@ from tests.harness.features import OWN, data_preserved, use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.releases import SAMPLED_RELEASES
 from tests.python.helpers.shared_sqlite import connect, rows
+from tests.python.helpers.sqlite_upgrade import everything, statements
 from tests.python.helpers.waiting import until
 
 # Creates a job in each state and all other kinds of data, with the calls of 0.1.0. It starts an
@@ -94,20 +95,6 @@ def contents(connection: sqlite3.Connection, like: dict[str, Any] | None = None)
         cursor = connection.execute(f"SELECT {columns} FROM alkstore_{view} ORDER BY 1")
         found[view] = (", ".join(column[0] for column in cursor.description), cursor.fetchall())
     return found
-
-
-def everything(path: Path) -> list[str]:
-    with closing(connect(path)) as connection:
-        return list(connection.iterdump())
-
-
-def statements(script: str) -> list[str]:
-    found = [""]
-    for line in script.splitlines(keepends=True):
-        found[-1] += line
-        if sqlite3.complete_statement(found[-1]):
-            found.append("")
-    return found[:-1]
 
 
 # -- installation methods --------------------------------------------------------------------------

@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.sql.sqlite.test_plans import CLAIMED, DELAYED, READY, Database
+from tests.python.helpers.sqlite_plans import CLAIMED, DELAYED, READY, Database
 
 JOBS = "(SELECT group_concat(job_id) FROM alkstore_claimed)"
 # Receipts of other workers, which have not expired.

@@ -10,8 +10,8 @@ from alkstore.taskcore.schedules.periodic import maintain, register
 from alkstore.taskcore.schedules.upkeep import PlanningScheduler
 from alkstore.testing import drain
 from tests.python.helpers.clock import START
+from tests.python.helpers.periodic_tasks import BERLIN, MINUTELY, shop, stored, task
 from tests.python.helpers.workers import execute
-from tests.python.taskcore.schedules.test_periodic import BERLIN, MINUTELY, shop, stored, task
 
 __all__ = ["shop"]  # the fixture
 
