@@ -5,6 +5,7 @@ from __future__ import annotations
 import re
 import shlex
 import shutil
+import sqlite3
 from collections.abc import Callable, Iterable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, contextmanager
@@ -15,6 +16,7 @@ from types import ModuleType
 from typing import Any
 from urllib.parse import unquote, urlsplit
 
+import psycopg
 from psycopg import sql
 from sqlalchemy import Engine
 
@@ -124,3 +126,23 @@ def create_table(text: str, store: alkstore.Store, engine: str) -> None:
     execute(store, f"CREATE TABLE {name} {columns}")
     if engine == "postgres":
         execute(store, f"GRANT SELECT, INSERT ON {name} TO PUBLIC")
+
+
+def run_sql(text: str, engine: str, target: str) -> list[list[Any]]:
+    """Run one engine's SQL blocks with the grants that `text` names, and return each one's rows."""
+    assert all(
+        block.startswith(("-- PostgreSQL\n", "-- SQLite\n")) for block in blocks(text, "sql")
+    )
+    label = "-- SQLite" if engine == "sqlite" else "-- PostgreSQL"
+    with granted(text, target) as url:
+        connection: Any = (
+            sqlite3.connect(url, isolation_level=None)
+            if engine == "sqlite"
+            else psycopg.connect(url, autocommit=True)
+        )
+        with closing(connection):
+            return [
+                [row for sql in block.strip().split(";\n") for row in connection.execute(sql)]
+                for block in blocks(text, "sql")
+                if block.startswith(label)
+            ]

@@ -14,8 +14,8 @@ from sqlalchemy import event
 
 import alkstore
 from alkstore.testing import drain
-from tests.python.documents.guides import loaded, read
-from tests.python.helpers.manual import ACCOUNT, blocks, run_python, run_sql, stop_when
+from tests.python.documents.guides import loaded, read, run_sql
+from tests.python.helpers.manual import ACCOUNT, blocks, run_python, stop_when
 
 PAGE = read("guides/outbox", "python", "sql")
 RECEIVER = "http://localhost:8000"

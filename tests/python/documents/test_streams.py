@@ -10,9 +10,9 @@ import pytest
 
 import alkstore
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import loaded, read
+from tests.python.documents.guides import loaded, read, run_sql
 from tests.python.helpers import commands
-from tests.python.helpers.manual import run_python, run_sql, stop_when
+from tests.python.helpers.manual import run_python, stop_when
 from tests.python.helpers.workers import execute
 
 PAGE = read("guides/streams", "python", "sql")

@@ -6,12 +6,10 @@ import contextlib
 import io
 import os
 import re
-import sqlite3
 import subprocess
 import sys
 import threading
 from collections.abc import Callable, Iterator
-from contextlib import closing
 from dataclasses import dataclass, field
 from pathlib import Path
 from typing import Any
@@ -21,7 +19,6 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from tests.python.documents.guides import granted
 from tests.python.helpers.waiting import until
 
 ROOT = Path(__file__).parents[3]
@@ -143,23 +140,3 @@ def stop_when(target: str, done: Callable[[alkstore.Store], bool]) -> alkstore.S
 
     threading.Thread(target=watch).start()
     return stop
-
-
-def run_sql(text: str, engine: str, target: str) -> list[list[Any]]:
-    """Run one engine's SQL blocks with the grants that `text` names, and return each one's rows."""
-    assert all(
-        block.startswith(("-- PostgreSQL\n", "-- SQLite\n")) for block in blocks(text, "sql")
-    )
-    label = "-- SQLite" if engine == "sqlite" else "-- PostgreSQL"
-    with granted(text, target) as url:
-        connection: Any = (
-            sqlite3.connect(url, isolation_level=None)
-            if engine == "sqlite"
-            else psycopg.connect(url, autocommit=True)
-        )
-        with closing(connection):
-            return [
-                [row for sql in block.strip().split(";\n") for row in connection.execute(sql)]
-                for block in blocks(text, "sql")
-                if block.startswith(label)
-            ]

@@ -125,7 +125,7 @@ def fresh_session(databases: Databases) -> Iterator[Session]:
 
 
 # Inserts jobs with a serial_key directly into the tables; n starts at 1.
-STORE = """
+STORE_KEYED = """
     WITH added AS (
         INSERT INTO alkstore._job (
             queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s,

@@ -3,7 +3,7 @@
 import psycopg
 import pytest
 
-from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, STORE, Session
+from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, STORE_KEYED, Session
 
 DUE = DELAYED | {"run_at": "now", "due_at": "now"}
 EXHAUSTED = CLAIMED | {"attempts": "3", "claim_expires_at": "now - interval '1 s'", "due_at": "now"}
@@ -58,14 +58,14 @@ def test_a_claim_gets_jobs_while_an_uncommitted_claim_promotes_a_backlog(session
 
 
 def test_the_limit_for_serial_keys_holds_for_all_keys_together(session: Session) -> None:
-    session.run(STORE.format(key="n % 25", ready="true", turn=1, count=50_000))
+    session.run(STORE_KEYED.format(key="n % 25", ready="true", turn=1, count=50_000))
     heads = session.run("SELECT job_id FROM alkstore.claim('q', 'w', 50)")
     assert heads == [(job_id,) for job_id in range(1, 26)]
     assert 9_000 < session.run(WAITING)[0][0] <= 10_050
 
 
 def test_a_claim_behind_a_serial_backlog_reads_a_bounded_part_of_it(session: Session) -> None:
-    session.run(STORE.format(key="'k'", ready="true", turn=1, count=130_000))
+    session.run(STORE_KEYED.format(key="'k'", ready="true", turn=1, count=130_000))
     session.store(READY, 1, priority="-1")
     session.run(CLAIM)
     assert rows_read(session, CLAIM) < 100_000 + 3 * 10_000
@@ -73,9 +73,9 @@ def test_a_claim_behind_a_serial_backlog_reads_a_bounded_part_of_it(session: Ses
 
 
 def test_a_claim_looks_at_a_bounded_number_of_blocked_keys(session: Session) -> None:
-    session.run(STORE.format(key="n", ready="true", turn=1, count=700))
+    session.run(STORE_KEYED.format(key="n", ready="true", turn=1, count=700))
     session.run("SELECT alkstore.claim('q', 'w', 700)")
-    session.run(STORE.format(key="n", ready="true", turn=1, count=700))
+    session.run(STORE_KEYED.format(key="n", ready="true", turn=1, count=700))
     session.store(READY, 1, priority="-1")
     assert session.run(CLAIM) == []
     assert 400 < session.run(WAITING)[0][0] <= 500

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.python.helpers.postgres_costs import CLAIM, READY, STORE, Session
+from tests.python.helpers.postgres_costs import CLAIM, READY, STORE_KEYED, Session
 
 DONE = "SELECT alkstore.ack(queue, job_id, attempt) FROM alkstore.claim('q', 'w')"
 
@@ -39,7 +39,7 @@ def test_jobs_waiting_behind_a_serial_key_add_no_cost_to_claims(
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
     session.store(READY, 1_000)
     alone = session.cost(CLAIM)
-    session.run(STORE.format(key="'k'", ready="NULL", turn=2, count=100_000))
+    session.run(STORE_KEYED.format(key="'k'", ready="NULL", turn=2, count=100_000))
     if analyse:
         session.run("ANALYZE alkstore._job, alkstore._keyed_job")
     assert session.cost(CLAIM) <= 1.2 * alone
@@ -50,9 +50,9 @@ def test_a_claim_and_ack_cost_about_the_same_for_one_long_key_and_for_many_keys(
     session: Session, key: str
 ) -> None:
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
-    session.run(STORE.format(key=key, ready="true", turn=1, count=1_000))
+    session.run(STORE_KEYED.format(key=key, ready="true", turn=1, count=1_000))
     few = session.cost(DONE)
-    session.run(STORE.format(key=key, ready="true", turn=1, count=200_000))
+    session.run(STORE_KEYED.format(key=key, ready="true", turn=1, count=200_000))
     many = session.cost(DONE)
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
     assert max(many, session.cost(DONE)) <= 2 * few  # the indexes are deeper
@@ -61,7 +61,7 @@ def test_a_claim_and_ack_cost_about_the_same_for_one_long_key_and_for_many_keys(
 def test_a_claim_marks_a_bounded_number_of_blocked_jobs_as_waiting(
     session: Session,
 ) -> None:
-    session.run(STORE.format(key="'k'", ready="true", turn=1, count=25_000))
+    session.run(STORE_KEYED.format(key="'k'", ready="true", turn=1, count=25_000))
     session.store(READY, 10, priority="-1")
     waiting = "SELECT count(*) FROM alkstore.jobs WHERE condition = 'waiting'"
     assert session.run("SELECT job_id FROM alkstore.claim('q', 'w')") == [(1,)]
@@ -75,7 +75,7 @@ def test_a_claim_marks_a_bounded_number_of_blocked_jobs_as_waiting(
 
 def test_a_batch_claim_marks_no_more_jobs_as_waiting_than_a_single_claim(session: Session) -> None:
     """Otherwise a claim that times out would leave all its work to the next, which would too."""
-    session.run(STORE.format(key="'k'", ready="true", turn=1, count=25_000))
+    session.run(STORE_KEYED.format(key="'k'", ready="true", turn=1, count=25_000))
     session.store(READY, 2, priority="-1")
     claim = "SELECT job_id FROM alkstore.claim('q', 'w', 10)"
     assert session.run(claim) == [(1,)]
@@ -109,6 +109,8 @@ def test_calls_on_jobs_with_keys_cost_about_the_same_among_many_other_keys(
 
     session.run("ANALYZE alkstore._job, alkstore._keyed_job")
     few = [costs() for _ in range(11)][-1]  # after the plans are cached
-    session.run(STORE.format(key="n", ready="true", turn=1, count=20_000).replace("'q'", "'p'"))
+    session.run(
+        STORE_KEYED.format(key="n", ready="true", turn=1, count=20_000).replace("'q'", "'p'")
+    )
     costs()
     assert [many <= 2 * cost for many, cost in zip(costs(), few, strict=True)] == [True] * 10
