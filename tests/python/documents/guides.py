@@ -128,7 +128,7 @@ def create_table(text: str, store: alkstore.Store, engine: str) -> None:
         execute(store, f"GRANT SELECT, INSERT ON {name} TO PUBLIC")
 
 
-def run_sql(text: str, engine: str, target: str) -> list[list[Any]]:
+def run_sql_blocks(text: str, engine: str, target: str) -> list[list[Any]]:
     """Run one engine's SQL blocks with the grants that `text` names, and return each one's rows."""
     assert all(
         block.startswith(("-- PostgreSQL\n", "-- SQLite\n")) for block in blocks(text, "sql")

@@ -14,7 +14,7 @@ from sqlalchemy import event
 
 import alkstore
 from alkstore.testing import drain
-from tests.python.documents.guides import loaded, read, run_sql
+from tests.python.documents.guides import loaded, read, run_sql_blocks
 from tests.python.helpers.manual import ACCOUNT, blocks, run_python, stop_when
 
 PAGE = read("guides/outbox", "python", "sql")
@@ -93,7 +93,7 @@ def test_a_named_outbox_is_delivered(
 def test_sql_claims_a_message_and_retries_it_after_a_crash(
     store: alkstore.Store, engine: str, target: str
 ) -> None:
-    claimed, retried = run_sql(PAGE, engine, target)
+    claimed, retried = run_sql_blocks(PAGE, engine, target)
     if engine == "postgres":
         assert (claimed, retried) == ([(1,), (QUEUE, 1, 1, {"to": 7})], [(True,)])
     else:

@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore.testing import drain, enqueued
-from tests.python.documents.guides import loaded, read, run_sql
+from tests.python.documents.guides import loaded, read, run_sql_blocks
 from tests.python.helpers import commands
 from tests.python.helpers.manual import run_python, stop_when
 from tests.python.helpers.workers import execute
@@ -65,7 +65,7 @@ def test_a_task_notifies_a_listener(page: ModuleType) -> None:
 def test_sql_reads_an_event_and_saves_the_offset(
     store: alkstore.Store, engine: str, target: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    [rows] = run_sql(PAGE, engine, target)
+    [rows] = run_sql_blocks(PAGE, engine, target)
     if engine == "postgres":
         assert rows[1:] == [(True,), ({"id": 7}, True)]
     else:
