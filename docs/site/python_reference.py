@@ -1,6 +1,4 @@
-"""Writes docs/reference/python.md from the signatures and docstrings of the package.
-
-    python docs/site/python_reference.py
+"""Renders docs/reference/python.md from the signatures and docstrings of the package.
 
 A new public name needs a place in TOPICS. Members of classes are found automatically.
 """
@@ -18,10 +16,10 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any, get_origin
 
-import python_api as api
+from docs.site import python_api as api
 
 PAGE = Path(__file__).parents[1] / "reference" / "python.md"
-COMMAND = "python docs/site/python_reference.py"
+COMMAND = "make generate"
 
 # A name is relative to the package. `module:` stands for the module's docstring, and
 # `Store@module` for the methods that Store gets from that module.
@@ -258,14 +256,3 @@ def fenced(code: str) -> str:
 def link(label: str, heading: str) -> str:
     anchor = re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-")
     return f"[{label}](#{anchor})"
-
-
-def main() -> None:
-    reference = Reference()
-    PAGE.write_text(reference.text, encoding="utf-8")
-    if reference.undocumented:
-        sys.exit(f"These public names need a docstring: {', '.join(reference.undocumented)}")
-
-
-if __name__ == "__main__":
-    main()

@@ -1,4 +1,4 @@
-"""Generate the SQL reference in docs/reference: python -m docs.site.sql_reference
+"""Renders the SQL reference in docs/reference, for `make generate`.
 
 Signatures and columns come from a real installation. Descriptions come from `COMMENT ON` on
 PostgreSQL, and from the `-- alkstore_name:` header comments in sql/sqlite on SQLite.
@@ -11,198 +11,17 @@ from __future__ import annotations
 import re
 import sqlite3
 from collections.abc import Callable
-from contextlib import closing
 from dataclasses import dataclass
 from pathlib import Path
 from textwrap import dedent, fill, indent
 
 import psycopg
 
-from alkstore import installer
+from tests.generate import catalog
 from tests.harness.contract import clauses
-from tests.harness.server import server_url
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGES = {engine: ROOT / f"docs/reference/sql-{engine}.md" for engine in ("postgres", "sqlite")}
-COMMAND = "python -m docs.site.sql_reference"
-
-# The sections of both pages: each object, without its prefix, and its contract clauses.
-TOPICS = {
-    "Enqueuing jobs": {
-        "enqueue": "tx-enqueue payload options unique-key serial-key",
-        "enqueue_batch": "tx-enqueue options",
-    },
-    "Processing jobs": {
-        "claim": "claim-ready claim-order claim-n claim-once reclaim alone",
-        "claimed_job": "claim-stamps counted-attempt alone",
-        "claimed": "claim-stamps counted-attempt alone",
-        "claimed_brief": "claim-stamps",
-        "claimed_json": "claim-stamps",
-        "heartbeat": "heartbeat valid",
-        "ack": "ack valid",
-        "ack_batch": "ack-batch valid",
-        "retry": "retry backoff error-text valid",
-        "release": "release valid",
-        "fail": "fail error-text valid",
-    },
-    "Workers with many jobs": {
-        "claim_with_capacity": "claim-capacity find-claims",
-        "claim_with_key_prefetch": "claim-key-prefetch find-claims",
-        "claim_result": "claim-capacity",
-        "claim_stop": "claim-capacity",
-        "settle_batch": "settle-batch valid",
-        "settled_job": "settle-batch",
-        "find_claims": "find-claims",
-    },
-    "Waiting for jobs": {
-        "next_due": "next-due",
-        "wake_channel": "wake poll-net",
-        "mute": "wake",
-        "notify_default": "wake",
-        "set_notify_default": "wake",
-    },
-    "Managing jobs and queues": {
-        "cancel": "cancel",
-        "reschedule": "reschedule",
-        "replace_job": "replace debounce unique-key",
-        "revive": "revive revive-child",
-        "discard": "discard",
-        "pause": "pause",
-        "resume": "pause",
-        "sweep_expired": "sweep batch-size",
-        "swept": "sweep",
-    },
-    "Batches": {
-        "add_children": "add-children children",
-        "cancel_batch": "cancel-batch",
-        "cancelled": "cancel-batch",
-        "child_jobs": "child-jobs revive-child",
-        "batches": "batches",
-        "get_batch": "batches",
-        "get_parent": "get-parent",
-        "parent_job": "get-parent",
-        "parents": "get-parent",
-    },
-    "Status, progress and results": {
-        "get_status": "get-status",
-        "job_status": "get-status",
-        "status": "get-status",
-        "set_progress": "progress valid",
-        "set_result": "result valid",
-        "get_child_results": "child-results",
-        "child_result": "child-results",
-        "child_results": "child-results",
-    },
-    "History and notices of dead jobs": {
-        "set_history": "history",
-        "get_history": "history",
-        "job_history": "history",
-        "purge_history": "purge-history",
-        "set_dead_notice": "dead-notice notice-tenant",
-        "is_notice": "is-notice",
-        "notices": "is-notice",
-        "queue_settings": "history dead-notice",
-    },
-    "Tenants": {
-        "active_tenants": "tenant active-tenants",
-        "queue_totals": "tenant-stats",
-        "tenant_stats": "tenant-stats",
-        "erase_tenant": "erase-tenant",
-        "deleted": "erase-tenant purge-history",
-    },
-    "Concurrency and rate limits": {
-        "set_limit": "limit limit-concurrency limit-rate limit-wait",
-        "limits": "limit",
-        "limit_usage": "limit-usage",
-        "set_shared_limit": "shared-limit",
-        "shared_limits": "shared-limit",
-    },
-    "Inspecting jobs": {
-        "get_job": "get-job",
-        "jobs": "condition",
-        "dead_jobs": "dead-move",
-        "live_job_details": "job-details",
-        "dead_job_details": "job-details",
-        "finished_job_details": "job-details",
-        "queue_stats": "condition",
-    },
-    "Transactional outbox": {
-        "outbox_enqueue": "outbox",
-        "outbox_claim": "outbox",
-        "outbox_claim_with_capacity": "outbox claim-capacity",
-        "outbox_claim_with_key_prefetch": "outbox claim-key-prefetch",
-        "outbox_get_job": "outbox get-job",
-        "outbox_cancel": "outbox cancel",
-        "outbox_sweep_expired": "outbox sweep",
-    },
-    "Periodic jobs": {
-        "schedule": "schedule start-at schedule-keys",
-        "set_schedule": "set-schedule calendar catch-up",
-        "extend_calendar": "extend-calendar",
-        "unschedule": "schedule",
-        "trigger_schedule": "trigger-schedule",
-        "trigger_run": "trigger-run",
-        "pause_schedule": "pause-schedule",
-        "resume_schedule": "pause-schedule",
-        "fire_schedules": "fire batch-size",
-        "fired_schedule": "fire",
-        "fired": "fire",
-        "lead_schedules": "leader",
-        "resign_schedules": "leader",
-        "schedules": "schedule",
-        "schedule_details": "set-schedule extend-calendar",
-        "schedule_status": "schedule-status",
-        "planned_runs": "calendar",
-    },
-    "Named locks": {
-        "acquire_lock": "lock",
-        "renew_lock": "lock",
-        "release_lock": "lock",
-        "locks": "lock",
-    },
-    "Event streams": {
-        "publish": "publish stream-order",
-        "publish_batch": "publish stream-order",
-        "subscribe": "subscribe",
-        "unsubscribe": "subscribe",
-        "read_stream": "read-stream stream-complete snapshot",
-        "stream_event": "read-stream",
-        "unread": "read-stream",
-        "events": "read-stream",
-        "last_offset": "subscribe snapshot",
-        "save_offset": "save-offset exactly-once",
-        "trim_stream": "trim batch-size",
-        "trimmed": "trim",
-        "streams": "stream-order",
-        "consumers": "save-offset",
-    },
-    "Pub/sub messages": {"notify": "notify listen", "messages": "listen"},
-    "Monitoring": {
-        "doctor": "doctor",
-        "check_in": "check-in",
-        "check_out": "check-in",
-        "workers": "workers",
-        "activity": "activity",
-        "check_in_tasks": "check-in-tasks",
-        "task_activity": "task-activity",
-        "task_stats": "task-stats",
-        "backlog_history": "backlog-history",
-    },
-    "Settings and version": {
-        "payload_limit": "payload-limit",
-        "set_payload_limit": "payload-limit",
-        "version": "version",
-    },
-    "Privileges": {
-        "grant_application": "privileges",
-        "grant_producer": "privileges",
-        "grant_worker": "privileges",
-        "grant_scheduler": "privileges",
-        "grant_viewer": "viewer",
-        "grant_operator": "privileges",
-        "revoke_all": "privileges",
-    },
-}
+COMMAND = "make generate"
 
 INTRODUCTIONS = {
     "postgres": """# SQL reference for PostgreSQL
@@ -311,12 +130,11 @@ def page(engine: str, entries: list[Entry]) -> str:
     overloads: dict[str, list[Entry]] = {}
     for entry in entries:
         overloads.setdefault(entry.name.removeprefix("alkstore_"), []).append(entry)
-    if unlisted := overloads.keys() - {key for topic in TOPICS.values() for key in topic}:
-        raise ValueError(f"add {', '.join(sorted(unlisted))} to TOPICS in {__file__}")
+    catalog.require(overloads)
 
     targets = {id: f"../contract/{clause.page.name}#{id}" for id, clause in clauses().items()}
     contents, sections = [], []
-    for title, topic in TOPICS.items():
+    for title, topic in catalog.TOPICS.items():
         present = [key for key in topic if key in overloads]
         if not present:
             continue
@@ -327,7 +145,7 @@ def page(engine: str, entries: list[Entry]) -> str:
             sections.append(f"### {overloads[key][0].name}")
             for entry in overloads[key]:
                 sections += _blocks(entry, _linker(entry, entries))
-            cited = (f"[{id}]({targets[id]})" for id in topic[key].split())
+            cited = (f"[{id}]({targets[id]})" for id in topic[key].clauses.split())
             sections.append(_wrap(f"Contract: {', '.join(cited)}."))
     notice = f"<!-- Generated from sql/{engine} by `{COMMAND}`. Do not edit. -->"
     return "\n\n".join([INTRODUCTIONS[engine], notice, "\n".join(contents), *sections]) + "\n"
@@ -364,17 +182,3 @@ def _wrap(text: str, hanging: str = "") -> str:
         text, 120, subsequent_indent=hanging, break_long_words=False, break_on_hyphens=False
     )
     return lines.replace("\0", " ")
-
-
-def main() -> None:
-    with closing(sqlite3.connect(":memory:")) as file:
-        file.executescript(installer("sqlite"))
-        PAGES["sqlite"].write_text(page("sqlite", sqlite_entries(file)), encoding="utf-8")
-    with server_url() as url, psycopg.connect(url) as database:
-        database.execute(installer("postgres").encode())
-        PAGES["postgres"].write_text(page("postgres", postgres_entries(database)), encoding="utf-8")
-        database.rollback()
-
-
-if __name__ == "__main__":
-    main()

@@ -1,15 +1,12 @@
-"""Checks that sql/postgres and sql/sqlite have the same file names and the same version number.
+"""Checks that sql/postgres and sql/sqlite have the same file names.
 
-Matching names make it easy to apply a change to both engines. Each tree states the version itself,
-because psql and sqlite3 install from a checkout without a build step. Everything else reads the
-version from sql/postgres/core/version.sql.
+Matching names make it easy to apply a change to both engines.
 
 Run by `python -m tests.lint`.
 """
 
 from __future__ import annotations
 
-import re
 from collections.abc import Mapping
 from pathlib import Path
 
@@ -79,11 +76,4 @@ def check(
             f"{engine}/{name} is listed as an exception, but is missing or has a counterpart"
             for name in sorted(allowed.keys() - unmatched)
         ]
-    versions = {
-        version
-        for file in sql.rglob("*.sql")
-        for version in re.findall(r"'(\d+\.\d+\.\d+)'", file.read_text(encoding="utf-8"))
-    }
-    if len(versions) > 1:
-        problems.append(f"*/*.sql name several versions: {', '.join(sorted(versions))}")
     return problems

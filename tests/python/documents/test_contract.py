@@ -1,4 +1,4 @@
-"""The contract's entry page lists every page and clause, and its enqueue example works."""
+"""The contract's clause IDs are unique, and its enqueue example works."""
 
 from __future__ import annotations
 
@@ -11,15 +11,6 @@ import pytest
 import alkstore
 from tests.harness.contract import ROOT, clauses
 from tests.python.helpers.workers import execute
-
-
-def test_the_entry_page_lists_every_page_with_its_clauses() -> None:
-    entry = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
-    rows = re.findall(r"^\| \[.*?\]\(contract/([\w-]+\.md)\) \|(.*)", entry, re.MULTILINE)
-    expected: dict[str, list[str]] = {page.name: [] for page in ROOT.glob("docs/contract/*.md")}
-    for id, clause in clauses().items():
-        expected[clause.page.name].append(f"[{id}](contract/{clause.page.name}#{id})")
-    assert {page: re.findall(r"\[.*?\)", links) for page, links in rows} == expected
 
 
 def test_a_clause_id_on_two_pages_is_reported(tmp_path: Path) -> None:

@@ -1,32 +1,18 @@
-"""docs/reference/python.md is complete, current, and shows the signatures that users see."""
+"""docs/reference/python.md is complete, and shows the signatures that users see."""
 
 import re
 from importlib import import_module
-from pathlib import Path
 
 import pytest
 
 import alkstore
+from docs.site import python_reference as generator
 from tests.releases.surface import python as public
 
-ROOT = Path(__file__).parents[3]
-
 
 @pytest.fixture(scope="module")
-def generator():
-    with pytest.MonkeyPatch.context() as patch:
-        patch.syspath_prepend(ROOT / "docs" / "site")
-        return import_module("python_reference")
-
-
-@pytest.fixture(scope="module")
-def reference(generator):
+def reference():
     return generator.Reference()
-
-
-def test_the_committed_page_is_current(generator, reference):
-    is_current = generator.PAGE.read_text(encoding="utf-8") == reference.text
-    assert is_current, f"docs/reference/python.md is stale: run `{generator.COMMAND}`"
 
 
 def test_every_public_name_and_member_is_listed(reference):
@@ -46,7 +32,7 @@ def test_every_public_name_and_member_has_a_docstring(reference):
     assert reference.undocumented == []
 
 
-def test_missing_docstrings_are_reported(generator, monkeypatch):
+def test_missing_docstrings_are_reported(monkeypatch):
     monkeypatch.setattr(alkstore.install, "__doc__", None)
     monkeypatch.setattr(alkstore.Queue.cancel, "__doc__", None)
     generator.api._own_members.cache_clear()

@@ -29,6 +29,7 @@ from tests.python.helpers.postgres_upgrade import (
     rights,
 )
 from tests.python.helpers.roles import KINDS, Roles
+from tests.python.helpers.sample_calls import SAMPLES, VIEWS, expected_rights
 
 QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """
@@ -182,67 +183,20 @@ def test_a_timestamp_is_routed_unchanged_under_any_datestyle_and_time_zone(pg_ur
 def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> None:
     url = roles.create(kind)
     alkstore.open(url).close()
-    for what, who in {
-        "alkstore.enqueue('q', '1')": ("application", "producer", "operator"),
-        "alkstore.claim('q', 'w')": ("worker", "operator"),
-        "alkstore.claim_with_capacity('q', 'w')": ("worker", "operator"),
-        "alkstore.claim_with_key_prefetch('q', 'w')": ("worker", "operator"),
-        "alkstore.outbox_claim_with_capacity('o', 'w')": ("worker", "operator"),
-        "alkstore.outbox_claim_with_key_prefetch('o', 'w')": ("worker", "operator"),
-        "alkstore.settle_batch('q', '{}', '{}')": ("worker", "operator"),
-        "alkstore.find_claims('q', 'i', 1)": ("worker", "operator"),
-        "alkstore.schedules": ("scheduler", "viewer", "operator"),
-        "alkstore.schedule_details": ("scheduler", "viewer", "operator"),
-        "alkstore.planned_runs": ("scheduler", "viewer", "operator"),
-        "alkstore.set_schedule('s', 'c', 'q', '1', '{}')": ("scheduler", "operator"),
-        "alkstore.extend_calendar('s', 'c', '{}')": ("scheduler", "operator"),
-        "alkstore.trigger_schedule('s')": ("scheduler", "operator"),
-        "alkstore.trigger_run('s', '2000-01-01')": ("scheduler", "operator"),
-        "alkstore.pause_schedule('s')": ("scheduler", "operator"),
-        "alkstore.resume_schedule('s')": ("scheduler", "operator"),
-        "alkstore.schedule_status": ("scheduler", "viewer", "operator"),
-        "alkstore.jobs": ("viewer", "operator"),
-        "alkstore.set_limit('q', 1)": ("operator",),
-        "alkstore.release('q', 1, 1, 60)": ("worker", "operator"),
-        "alkstore.limits": ("worker", "viewer", "operator"),
-        "alkstore.limit_usage": ("worker", "viewer", "operator"),
-        "alkstore.replace_job('q', 'u', '1')": ("producer", "operator"),
-        "alkstore.reschedule('q', 1)": ("operator",),
-        "alkstore.set_history('q')": ("operator",),
-        "alkstore.set_dead_notice('q', 'q')": ("operator",),
-        "alkstore.is_notice('q', 1)": ("worker", "operator"),
-        "alkstore.get_history('q', 1)": ("worker", "viewer", "operator"),
-        "alkstore.get_status('q', 1)": ("application", "worker", "viewer", "operator"),
-        "alkstore.get_child_results('q', 1)": ("worker", "viewer", "operator"),
-        "alkstore.set_progress('q', 1, 1, NULL)": ("worker", "operator"),
-        "alkstore.cancel_batch('q', 1)": (
-            "application",
-            "operator",
-        ),
-        "alkstore.erase_tenant('t')": ("operator",),
-        "alkstore.purge_history('q', 0)": ("operator",),
-        "alkstore.set_shared_limit('q')": ("operator",),
-        "alkstore.shared_limits": ("worker", "viewer", "operator"),
-        "alkstore.dead_job_details": ("viewer", "operator"),
-        "alkstore.get_batch('q', 1)": ("application", "producer", "worker", "viewer", "operator"),
-        "alkstore.get_parent('q', 1)": ("producer", "worker", "operator"),
-        "alkstore.batches": ("viewer", "operator"),
-        "alkstore.child_jobs": ("producer", "worker", "viewer", "operator"),
-        "alkstore.active_tenants('q')": ("worker", "operator"),
-        "alkstore.queue_totals": ("viewer", "operator"),
-        "alkstore.tenant_stats": ("viewer", "operator"),
-        "alkstore.task_activity": ("viewer", "operator"),
-        "alkstore.task_stats": ("viewer", "operator"),
-        "alkstore.backlog_history": ("viewer", "operator"),
-        "alkstore.job_history": ("viewer", "operator"),
-        "alkstore.queue_settings": ("worker", "viewer", "operator"),
-        "alkstore_front.view_jobs()": (),
-    }.items():
-        if kind in who:
-            rows(url, f"SELECT * FROM {what}")
-        else:
-            with pytest.raises(psycopg.errors.InsufficientPrivilege):
-                rows(url, f"SELECT * FROM {what}")
+    uses = {name: f"alkstore.{sample.calls[0]}" for name, sample in SAMPLES.items()}
+    uses |= {name: f"alkstore.{name}" for name in VIEWS}
+    uses["view_jobs"] = "alkstore_front.view_jobs()"
+    with psycopg.connect(url, autocommit=True) as connection:
+        for name, use in [*uses.items(), ("release", "alkstore.release('q', 1, 1, 60)")]:
+            statement = f"SELECT * FROM {use}"
+            if name not in expected_rights(kind):
+                with pytest.raises(psycopg.errors.InsufficientPrivilege):
+                    connection.execute(statement)
+            elif name == "add_children":
+                with pytest.raises(psycopg.Error, match="a router does not support batches"):
+                    connection.execute(statement)
+            else:
+                connection.execute(statement)
 
 
 def test_a_regenerated_router_gains_new_columns_and_arguments(

@@ -12,6 +12,7 @@ from psycopg.sql import SQL, Composed, Identifier
 
 import alkstore
 from tests.python.helpers.roles import KINDS
+from tests.python.helpers.sample_calls import SAMPLES
 
 # Only the owner calls these functions, to set up roles.
 _GRANTS = {f"grant_{kind}" for kind in KINDS} | {"revoke_all"}
@@ -195,9 +196,21 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     assert call("save_offset", stream, "consumer", last, after=events[0][4]) is True
     assert call("trim_stream", stream) == 3
     assert call("unsubscribe", stream, "consumer") is True
-    call("notify", "every channel", payload)
     call("check_in", "worker", queue, 1, took=[0, 1])
     call("check_in_tasks", queue, '[{"task": "t", "done": 1, "took": {"5": 1}}]')
     assert call("check_out", "worker") is True
 
-    assert call.made == call.public()
+    _make_remaining_calls(call)
+
+
+def _make_remaining_calls(call: Calls) -> None:
+    """Run the samples of the functions that have not been called, and leave no job behind."""
+    assert call.public() == SAMPLES.keys(), "list every function in helpers/sample_calls.py"
+    select = SQL("SELECT * FROM {}.").format(Identifier(call.schema))
+    queue = "every sample"
+    for name, sample in SAMPLES.items():
+        if name not in call.made:
+            call.connection.execute(select + SQL(sample.calls[0].replace("'q'", f"'{queue}'")))
+    jobs = SQL("SELECT job_id FROM {}.jobs WHERE queue = %s").format(Identifier(call.schema))
+    for (job_id,) in call.connection.execute(jobs, [queue]).fetchall():
+        assert call("cancel", queue, job_id) is True

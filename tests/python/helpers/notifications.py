@@ -42,6 +42,7 @@ def enqueue(caller: psycopg.Connection, queue: str = "q") -> None:
     caller.execute("SELECT alkstore.enqueue(%s, '1')", [queue])
 
 
+# A sequence of calls with and without an effect. A new call needs only a row in sample_calls.py.
 CALLS = [
     ("enqueue('q', '1')", ["q"]),
     ("enqueue('q', '2', delay_s => 1000)", ["q"]),

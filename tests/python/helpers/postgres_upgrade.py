@@ -10,7 +10,8 @@ import pytest
 
 from tests.harness import releases
 from tests.harness.features import OWN, use_every_feature
-from tests.python.helpers.roles import Roles
+from tests.python.helpers.roles import KINDS, Roles
+from tests.python.helpers.sample_calls import GAINED_BY_HAND, expected_rights
 
 Connection = psycopg.Connection[tuple[object, ...]]
 
@@ -45,38 +46,6 @@ SCHEDULE_VIEWS = {"schedule_details", "planned_runs", "schedule_status"}
 DETAIL_VIEWS = {"live_job_details", "dead_job_details", "finished_job_details"}
 TREND_VIEWS = {"task_activity", "task_stats", "backlog_history"}
 STATUS_CALLS = {"get_status", "get_child_results"}
-# What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
-GAINED_BY_HAND = {
-    "FUNCTION alkstore.claim": {
-        "get_parent",
-        "claim_with_capacity",
-        "claim_with_key_prefetch",
-        "find_claims",
-        "queue_settings",
-        "shared_limits",
-        "_postponed_parents",
-        "active_tenants",
-    },
-    "FUNCTION alkstore.outbox_claim": {
-        "outbox_claim_with_capacity",
-        "outbox_claim_with_key_prefetch",
-        "find_claims",
-        "queue_settings",
-        "shared_limits",
-    },
-    "FUNCTION alkstore.ack": {"settle_batch", "set_result"},
-    "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result"},
-    "FUNCTION alkstore.cancel": {"cancel_batch"},
-    "FUNCTION alkstore.set_limit": {"set_shared_limit"},
-    "FUNCTION alkstore.check_in": {"check_in_tasks"},
-    "FUNCTION alkstore.discard": set(),
-    "FUNCTION alkstore.heartbeat": {"set_progress"},
-    "FUNCTION alkstore.enqueue": {"enqueue_batch"},
-    "FUNCTION alkstore.schedule": {"set_schedule", "extend_calendar"},
-    "FUNCTION alkstore.fire_schedules": set(),
-    "TABLE alkstore.queue_stats": {"_held_queues", "queue_settings", "shared_limits"}
-    | TENANT_VIEWS,
-}
 CLAIM_CALLS = GAINED_BY_HAND["FUNCTION alkstore.claim"]
 
 
@@ -109,40 +78,17 @@ def create_role(roles: Roles, *objects: str) -> str:
 
 def assert_roles_of_0_8_1_gain_the_new_calls(url: str, upgrade: Callable[[], object]) -> None:
     """Create roles in a database or router of 0.8.1, and check what `upgrade` grants them."""
-    worker = CLAIM_CALLS | {
-        "outbox_claim_with_capacity",
-        "outbox_claim_with_key_prefetch",
-        "settle_batch",
-        "get_history",
-        "is_notice",
-        "get_batch",
-    }
-    viewer = SCHEDULE_VIEWS | {"_held_queues", "_jobs_by_error", "job_history", "queue_settings"}
-    viewer |= TENANT_VIEWS | DETAIL_VIEWS | {"batches", "get_batch", "shared_limits"}
-    worker |= STATUS_CALLS | {"set_progress", "set_result", "check_in_tasks"}
-    viewer |= TREND_VIEWS | STATUS_CALLS | {"get_history"}
-    producer = {"replace_job", "add_children", "child_jobs", "get_batch", "get_parent"}
-    operator = producer | {"cancel_batch", "reschedule", "set_history", "set_dead_notice"}
-    operator |= {"set_shared_limit", "erase_tenant", "purge_history"}
-    scheduler = SCHEDULE_VIEWS | {"set_schedule", "extend_calendar", "trigger_schedule"}
-    scheduler |= {"trigger_run", "pause_schedule", "resume_schedule"}
-    expected = {
-        "producer": producer,
-        "worker": worker | {"child_jobs"},
-        "scheduler": scheduler,
-        "viewer": viewer | {"child_jobs", "get_job", "_postponed_parents"},
-        "operator": worker | scheduler | viewer | operator,
-    }
     with closing(Roles(url)) as roles:
-        urls = {kind: roles.create(kind) for kind in expected}
-        urls |= {item: create_role(roles, item) for item in GAINED_BY_HAND}
-        before = {key: rights(roles.owner, role) for key, role in urls.items()}
+        kinds = {kind: roles.create(kind) for kind in KINDS if kind != "application"}
+        urls = {item: create_role(roles, item) for item in GAINED_BY_HAND}
+        before = {item: rights(roles.owner, role) for item, role in urls.items()}
         upgrade()
-        changed = {key: rights(roles.owner, role) ^ before[key] for key, role in urls.items()}
-        if roles.owner.execute("SELECT to_regnamespace('alkstore_front')").fetchone() == (None,):
-            for kind in ("viewer", "operator"):  # A router's views do not call these functions.
-                expected[kind] |= {"_task_name", "_summarize_durations"}
-        assert changed == expected | GAINED_BY_HAND
+        changed = {item: rights(roles.owner, role) ^ before[item] for item, role in urls.items()}
+        assert changed == GAINED_BY_HAND
+        [(router,)] = roles.owner.execute("SELECT to_regnamespace('alkstore_front')")
+        absent = {"_doctor_jobs", "_task_name", "_summarize_durations"} if router else set()
+        for kind, role in kinds.items():
+            assert rights(roles.owner, role) == {"USAGE", *expected_rights(kind)} - absent, kind
 
         roles.owner.execute("SELECT alkstore.enqueue('q', '1'), alkstore.outbox_enqueue('o', '2')")
         with psycopg.connect(urls["FUNCTION alkstore.claim"], autocommit=True) as worker:

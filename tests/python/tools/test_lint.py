@@ -243,10 +243,10 @@ def test_matching_files_and_listed_exceptions_pass(trees: Path) -> None:
 
 
 def test_a_file_missing_from_the_other_engine_is_reported(trees: Path) -> None:
-    (trees / "sqlite/queue/ack.sql").touch()
+    (trees / "sqlite/claim/pick.sql").touch()
     assert engine_parity.check(trees, {}, {}) == [
         "postgres/core/roles.sql has no counterpart",
-        "sqlite/queue/ack.sql has no counterpart",
+        "sqlite/claim/pick.sql has no counterpart",
     ]
 
 
@@ -254,19 +254,8 @@ def test_a_stale_exception_is_reported(trees: Path) -> None:
     allowed = {"core/roles.sql": "a reason", "claim/claim.sql": "no reason", "gone.sql": "none"}
     expected = "is listed as an exception, but is missing or has a counterpart"
     assert engine_parity.check(trees, allowed, {}) == [
-        f"postgres/gone.sql {expected}",
         f"postgres/claim/claim.sql {expected}",
-    ]
-
-
-def test_different_versions_of_the_engines_are_reported(trees: Path) -> None:
-    allowed = {"core/roles.sql": "a reason"}
-    for engine in ("postgres", "sqlite"):
-        (trees / engine / "claim/claim.sql").write_text("SELECT '1.2.3'")
-    assert engine_parity.check(trees, allowed, {}) == []
-    (trees / "postgres/core/roles.sql").write_text("found <> '1.2.2'")
-    assert engine_parity.check(trees, allowed, {}) == [
-        "*/*.sql name several versions: 1.2.2, 1.2.3"
+        f"postgres/gone.sql {expected}",
     ]
 
 

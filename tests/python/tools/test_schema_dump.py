@@ -1,28 +1,8 @@
-"""The schema dumps in docs/schema are up to date."""
+"""The schema dumps in docs/schema do not depend on the version of PostgreSQL."""
 
 from __future__ import annotations
 
-import difflib
-import os
-
-import pytest
-
-from tests.harness import schema_dump
-from tests.harness.server import URL_VARIABLE
-
-
-@pytest.mark.parametrize("engine", ["postgres", "sqlite"])
-def test_the_dump_is_up_to_date(engine: str) -> None:
-    url = os.environ[URL_VARIABLE]
-    generated = schema_dump.postgres(url) if engine == "postgres" else schema_dump.sqlite()
-    file = schema_dump.FOLDER / f"{engine}.sql"
-    committed = file.read_text(encoding="utf-8") if file.exists() else ""
-    if generated != committed:
-        name = f"docs/schema/{engine}.sql"
-        lines = (committed.splitlines(), generated.splitlines())
-        difference = "\n".join(difflib.unified_diff(*lines, name, "the sources", lineterm=""))
-        hint = f"To regenerate {name}: python -m tests.harness.schema_dump"
-        pytest.fail(f"{difference}\n\n{hint}", pytrace=False)
+from tests.generate import schema_dump
 
 
 def test_dumps_of_different_postgres_versions_normalize_to_the_same_text() -> None:

@@ -12,8 +12,10 @@ from psycopg.sql import SQL, Identifier
 import alkstore
 from tests.harness.server import Server
 from tests.python.helpers.clock import Clock
-from tests.python.helpers.notifications import CALLS, Listener, enqueue, told_by_calls
+from tests.python.helpers.notifications import CALLS, BareListener, Listener, enqueue, told_by_calls
+from tests.python.helpers.postgres_costs import Session
 from tests.python.helpers.roles import Roles
+from tests.python.helpers.sample_calls import BEFORE, OUTBOX, SAMPLES, STREAM
 from tests.python.helpers.schedules import FORBID
 
 
@@ -35,11 +37,23 @@ def count(caller: psycopg.Connection, state: str) -> int:
     return rows.rowcount
 
 
-def test_every_call_is_listed(caller: psycopg.Connection) -> None:
-    rows = caller.execute("""
-        SELECT proname FROM pg_proc
-        WHERE pronamespace = 'alkstore'::regnamespace AND proname !~ '^(_|grant_|revoke_)'""")
-    assert {call.partition("(")[0] for call, _ in CALLS} == {name for (name,) in rows.fetchall()}
+@pytest.mark.parametrize("mode", ["on", pytest.param("always", marks=pytest.mark.slow)])
+def test_each_sample_call_wakes_only_its_queue(session: Session, mode: str) -> None:
+    reset = """
+        TRUNCATE alkstore._paused_queue, alkstore._queue_limit, alkstore._queue_setting,
+          alkstore._schedule, alkstore._schedule_detail, alkstore._schedule_state,
+          alkstore._planned_run, alkstore._status, alkstore._receipt"""
+    session.run(f"SET alkstore.notify = '{mode}'")
+    listen = BareListener if mode == "always" else Listener
+    woken = {}
+    with closing(listen(session.url, "q", "paused", OUTBOX, STREAM)) as listener:
+        for name, sample in SAMPLES.items():
+            session.run(f"{reset}; {BEFORE}")
+            session.advance(2)
+            listener.wakes()
+            session.run(f"SELECT alkstore.{sample.calls[0]}")
+            woken[name] = " ".join(listener.wakes())
+    assert woken == {name: sample.wakes for name, sample in SAMPLES.items()}
 
 
 def test_only_calls_that_make_work_available_send_a_wake_up(

@@ -10,7 +10,9 @@ import pytest
 from psycopg import sql
 
 import alkstore
+from tests.python.helpers.postgres_upgrade import rights
 from tests.python.helpers.roles import KINDS, Roles
+from tests.python.helpers.sample_calls import BEFORE, SAMPLES, VIEWS, expected_rights
 
 SQL = Path(__file__).parents[4] / "sql/postgres"
 OWNER_ONLY = {f"grant_{kind}" for kind in KINDS} | {"revoke_all"}
@@ -39,49 +41,20 @@ def refused(connection: psycopg.Connection, statement: str) -> bool:
     return False
 
 
+def test_every_public_function_has_a_sample(roles: Roles) -> None:
+    public = {name for name in functions(roles.owner) if not name.startswith("_")}
+    assert public - OWNER_ONLY == SAMPLES.keys()
+
+
 def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None:
-    """The lists themselves are pinned in tests/sql/postgres/core/privileges.sql."""
+    """[privileges] [viewer]"""
     calls = functions(roles.owner)
-    public = {name for name in calls if not name.startswith("_")}
-    can = {}
     for kind in (*KINDS, "stranger"):
-        with psycopg.connect(roles.create(kind), autocommit=True) as connection:
-            can[kind] = {name for name, call in calls.items() if not refused(connection, call)}
-    adds = {"enqueue", "enqueue_batch", "outbox_enqueue", "publish", "publish_batch", "notify"}
-    shared = {"get_batch", "get_parent", "version"}
-    assert can["producer"] == adds | shared | {"replace_job", "add_children", "payload_limit"}
-    assert can["worker"] >= {"claim", "ack", "sweep_expired", "acquire_lock", "version"}
-    assert can["worker"] >= {"claim_with_capacity", "settle_batch", "find_claims", "active_tenants"}
-    assert can["worker"] & can["producer"] == shared
-    assert can["scheduler"] & (can["worker"] | can["producer"]) == {
-        *("payload_limit", "version", "_now")
-    }
-    assert can["viewer"] == {
-        "version",
-        "_now",
-        "_rights",
-        "_doctor_jobs",
-        "_summarize_durations",
-        "_task_name",
-        *("get_batch", "get_job", "get_history", "get_status", "get_child_results"),
-    }
-    assert can["operator"] == (public - OWNER_ONLY) | {
-        "_summarize_durations",
-        "_now",
-        "_rights",
-        "_doctor_jobs",
-        "_task_name",
-    }
-    others = can["producer"] | can["worker"] | can["scheduler"] | can["viewer"]
-    dead_or_paused = {"revive", "discard", "pause", "resume"}
-    assert can["operator"] - others == {
-        *("cancel_batch", "set_shared_limit", "erase_tenant", "purge_history"),
-        *("cancel", "outbox_cancel", "unsubscribe", "set_payload_limit"),
-        *("notify_default", "set_notify_default", "set_limit"),
-        *("reschedule", "set_history", "set_dead_notice"),
-        *dead_or_paused,
-    }
-    assert can["stranger"] == set()
+        url = roles.create(kind)
+        assert rights(roles.owner, url) - {"USAGE"} == expected_rights(kind), kind
+        with psycopg.connect(url, autocommit=True) as connection:
+            allowed = {name for name, call in calls.items() if not refused(connection, call)}
+        assert allowed == expected_rights(kind) - VIEWS.keys(), kind
 
 
 def test_producer_worker_and_scheduler_roles_can_do_their_work(roles: Roles) -> None:
@@ -250,6 +223,14 @@ def hostile(roles: Roles) -> Iterator[psycopg.Connection]:
         connection.execute(script.encode())
         connection.execute("SET search_path = trap, pg_temp, pg_catalog")
         yield connection
+
+
+def test_no_sample_call_springs_a_trap(roles: Roles, hostile: psycopg.Connection) -> None:
+    roles.owner.execute(BEFORE)
+    for sample in SAMPLES.values():
+        for call in sample.calls:
+            with hostile.transaction(force_rollback=True):
+                assert not refused(hostile, f"SELECT alkstore.{call}"), call
 
 
 def test_the_traps_work(hostile: psycopg.Connection) -> None:

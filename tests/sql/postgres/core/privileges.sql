@@ -1,6 +1,6 @@
 -- privileges: what each role may do, and that nobody else may do anything
 BEGIN;
-SELECT plan(34);
+SELECT plan(29);
 
 -- Every right of a grantee on anything in the schema; with no grantee, of everybody but the owner. PUBLIC is 0.
 CREATE FUNCTION pg_temp.rights(grantee oid DEFAULT NULL) RETURNS SETOF text
@@ -55,34 +55,8 @@ CREATE ROLE operator;
 SELECT alkstore.grant_producer('producer'), alkstore.grant_worker('worker'), alkstore.grant_scheduler('scheduler'),
   alkstore.grant_viewer('viewer'), alkstore.grant_operator('operator');
 
-SELECT is(pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
-  '[privileges] a producer can enqueue, replace a job, add children, publish and notify, and nothing else');
-SELECT is(
-  pg_temp.calls('worker'),
-  '{_now,ack,ack_batch,acquire_lock,active_tenants,check_in,check_in_tasks,check_out,claim,claim_with_capacity,claim_with_key_prefetch,
-    fail,find_claims,get_batch,get_child_results,
-    get_history,get_job,get_parent,get_status,
-    heartbeat,is_notice,last_offset,mute,next_due,outbox_claim,outbox_claim_with_capacity,outbox_claim_with_key_prefetch,
-    outbox_get_job,outbox_sweep_expired,read_stream,release,release_lock,
-    renew_lock,retry,save_offset,set_progress,set_result,settle_batch,subscribe,sweep_expired,trim_stream,version,wake_channel}',
-  '[privileges] a worker can claim, settle, look at a job, sweep, lock, check in, and read and trim streams, and nothing else');
-SELECT is(
-  pg_temp.calls('scheduler'),
-  '{_now,extend_calendar,fire_schedules,lead_schedules,pause_schedule,payload_limit,resign_schedules,resume_schedule,schedule,
-    set_schedule,trigger_run,trigger_schedule,unschedule,version}',
-  '[privileges] a scheduler can call only the schedule and leader functions, and the helpers that it needs');
-SELECT is(
-  pg_temp.calls('viewer'), '{_doctor_jobs,_now,_rights,_summarize_durations,_task_name,get_batch,get_child_results,get_history,get_job,get_status,version}',
-  '[viewer] a viewer can call only the lookup functions, and the private functions that the views use');
-SELECT is(
-  pg_temp.calls('operator'),
-  ARRAY(
-    SELECT unnest(pg_temp.calls('producer')) UNION SELECT unnest(pg_temp.calls('worker'))
-    UNION SELECT unnest(pg_temp.calls('scheduler')) UNION SELECT unnest(pg_temp.calls('viewer'))
-    UNION SELECT unnest('{cancel,cancel_batch,outbox_cancel,revive,discard,pause,resume,set_limit,reschedule,set_history,set_dead_notice,
-      set_shared_limit,erase_tenant,purge_history,unsubscribe,set_payload_limit,notify_default,set_notify_default}'::text[])
-    ORDER BY 1),
-  '[privileges] an operator has the calls of the other roles, and can cancel, revive, discard, pause, resume, set limits and unsubscribe');
+-- tests/python/sql/postgres/test_privileges.py checks the exact calls of each kind of role.
+CREATE TEMPORARY TABLE producer_calls AS SELECT pg_temp.calls('producer');
 SELECT is(
   ARRAY(
     SELECT p.proname::text FROM pg_proc p
@@ -222,7 +196,7 @@ BEGIN
 END $$;
 SELECT alkstore.grant_producer(name) FROM names;
 SELECT is(
-  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}'),
+  ARRAY(SELECT name FROM names WHERE pg_temp.calls(name) = (TABLE producer_calls)),
   ARRAY(SELECT name FROM names), '[privileges] a grant accepts a role name that needs quoting');
 SELECT alkstore.grant_operator(name) FROM names;
 SELECT alkstore.revoke_all(name) FROM names;
@@ -260,7 +234,7 @@ SET LOCAL client_min_messages = error;
 SELECT pg_temp.tried('stranger', s) FROM unnest(ARRAY[
   'SELECT alkstore.grant_operator(''producer'')', 'SELECT alkstore.revoke_all(''producer'')']) s;
 SELECT is(
-  pg_temp.calls('producer'), '{add_children,enqueue,enqueue_batch,get_batch,get_parent,notify,outbox_enqueue,payload_limit,publish,publish_batch,replace_job,version}',
+  pg_temp.calls('producer'), (TABLE producer_calls),
   '[privileges] a caller who does not own the schema changes nothing by granting and revoking');
 
 -- citus.sql gives _begin this setting.

@@ -1,0 +1,81 @@
+"""Writes the contract's tables, the reference pages and docs/schema."""
+
+from __future__ import annotations
+
+import re
+import sqlite3
+from contextlib import closing
+
+import psycopg
+
+from alkstore.engines.installers import compose
+from docs.site import python_reference, sql_reference
+from tests.generate import schema_dump
+from tests.generate.catalog import ITEMS
+from tests.generate.text import ROOT, SQL, Outputs, markdown_table, read, with_regions
+from tests.harness.contract import clauses
+from tests.harness.server import server_url
+
+_MOST_ARGUMENTS_SHOWN = 8
+
+
+def contract() -> Outputs:
+    yield with_regions("docs/contract.md", {"clauses": _clause_table()})
+    source = re.sub("--.*", "", compose("postgres", SQL))
+    calls = [
+        (f"`{name}({_arguments(name, source)})`", item.result, item.python)
+        for name, item in ITEMS.items()
+        if item.result
+    ]
+    table = markdown_table(("Call", "Result", "Python"), calls)
+    yield with_regions("docs/contract/calls.md", {"calls": table})
+
+
+def _clause_table() -> str:
+    navigation = "docs/site/zensical.toml"
+    pages = re.findall(r'"docs/contract/(.+?)"', read(ROOT / navigation))
+    if unlisted := {page.name for page in ROOT.glob("docs/contract/*.md")} - set(pages):
+        raise ValueError(f"add {', '.join(sorted(unlisted))} to {navigation}")
+    links: dict[str, list[str]] = {page: [] for page in pages}
+    for id, clause in clauses().items():
+        links[clause.page.name].append(f"[{id}](contract/{clause.page.name}#{id})")
+    links["calls.md"] = ["None; lists arguments, result columns and Python methods"]
+    rows = []
+    for page in pages:
+        title = read(ROOT / "docs/contract" / page).partition("\n")[0].removeprefix("# ")
+        rows.append((f"[{title}](contract/{page})", ", ".join(links[page])))
+    return markdown_table(("Page", "Clauses"), rows)
+
+
+def _arguments(function: str, source: str) -> str:
+    """Name the arguments of the longest overload, or only the required ones if there are many."""
+    overloads = re.findall(rf"CREATE OR REPLACE FUNCTION \S+\.{function}\(([^)]*)", source)
+    declared = [argument.split() for argument in max(overloads, key=len).split(",")]
+    inputs = [words for words in declared if words and words[0] != "OUT"]
+    if len(inputs) > _MOST_ARGUMENTS_SHOWN:
+        inputs = [*(words for words in inputs if "DEFAULT" not in words), ["…"]]
+    return ", ".join(words[0] for words in inputs)
+
+
+def python() -> Outputs:
+    reference = python_reference.Reference()
+    yield python_reference.PAGE, reference.text
+    if reference.undocumented:
+        raise ValueError(f"these names need a docstring: {', '.join(reference.undocumented)}")
+
+
+def sqlite() -> Outputs:
+    with closing(sqlite3.connect(":memory:")) as connection:
+        connection.executescript(compose("sqlite", SQL))
+        entries = sql_reference.sqlite_entries(connection)
+        yield ROOT / "docs/reference/sql-sqlite.md", sql_reference.page("sqlite", entries)
+        yield ROOT / "docs/schema/sqlite.sql", schema_dump.sqlite(connection)
+
+
+def postgres() -> Outputs:
+    with server_url() as server, schema_dump.postgres_installation(server) as url:
+        with psycopg.connect(url) as connection:
+            entries = sql_reference.postgres_entries(connection)
+        dump = schema_dump.postgres(url)
+    yield ROOT / "docs/reference/sql-postgres.md", sql_reference.page("postgres", entries)
+    yield ROOT / "docs/schema/postgres.sql", dump

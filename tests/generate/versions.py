@@ -1,0 +1,23 @@
+"""Copies the version, because psql and sqlite3 install from a checkout without a build step."""
+
+from __future__ import annotations
+
+import re
+
+from alkstore.engines.installers import SCHEMA_VERSION
+from tests.generate.text import ROOT, SQL, Outputs, read, with_regions
+from tests.harness.releases import releases
+
+_VERSION = r"\d+\.\d+\.\d+"
+
+
+def generate() -> Outputs:
+    # SQL names any other version as an array, such as '{0,8,0}'.
+    for file in sorted(SQL.rglob("*.sql")):
+        yield file, re.sub(f"'{_VERSION}'", f"'{SCHEMA_VERSION}'", read(file))
+    guide = ROOT / "docs/guides/migrations.md"
+    yield guide, re.sub(rf"(?<=alkstore-){_VERSION}(?=\.sql)", SCHEMA_VERSION, read(guide))
+    earlier = "".join(f'    "{version}",\n' for version in releases() if version != SCHEMA_VERSION)
+    yield with_regions(
+        "python/alkstore/ops/artifacts.py", {"releases": f"_EARLIER_RELEASES = [\n{earlier}]"}
+    )
