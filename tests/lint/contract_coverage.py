@@ -49,6 +49,9 @@ POSTGRES_ONLY_TITLES = {
         "[active-tenants] n is at least 1",
         "[active-tenants] the queue is required",
     },
+    "on SQLite, a query of a view can omit the queue": {
+        "[tenant] the name __alkstore_any finds the job, batch and history of any tenant"
+    },
     "SQLite needs no lock for each tenant": {
         "[tenant-limit] one sweep deletes at most 500 inherited limits"
     },

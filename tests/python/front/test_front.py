@@ -183,6 +183,7 @@ def test_a_timestamp_is_routed_unchanged_under_any_datestyle_and_time_zone(pg_ur
 def test_each_role_can_use_only_what_it_was_granted(roles: Roles, kind: str) -> None:
     url = roles.create(kind)
     alkstore.open(url).close()
+    roles.owner.execute("SELECT alkstore.set_history('recorded', 60)")
     uses = {name: f"alkstore.{sample.calls[0]}" for name, sample in SAMPLES.items()}
     uses |= {name: f"alkstore.{name}" for name in VIEWS}
     uses["view_jobs"] = "alkstore_front.view_jobs()"

@@ -11,7 +11,7 @@ class Sample:
     """Calls of one function, for a database in the state BEFORE.
 
     Args:
-        calls: The first must also be valid in an empty database.
+        calls: The first must also be valid in a database without jobs.
         roles: The kinds of role that may call the function. An operator always may.
         wakes: The queue that the first call notifies.
         writes: False if the function neither writes nor locks a row.
@@ -46,6 +46,7 @@ BEFORE = """
     SELECT alkstore.schedule('s', '@every 1s', 'q', '0', serial_key => 'b');
     SELECT alkstore.acquire_lock('l', 'w', 60), alkstore.lead_schedules('w', 60);
     SELECT alkstore.publish('s', '0'), alkstore.subscribe('s', 'c'), alkstore.check_in('w', 'q', 1);
+    SELECT alkstore.set_history('recorded', 60);
     SELECT alkstore.pause('paused'), alkstore.enqueue('other/tenant=t', '15')"""
 
 _SAMPLES = [
@@ -59,7 +60,8 @@ _SAMPLES = [
     Sample(
         "enqueue_batch('q', '[0, 0]', serial_key => 'b')", roles="producer application", wakes="q"
     ),
-    Sample("claim('q', 'holder')", "claim('q', 'holder', 100)", roles="worker"),
+    # A claim wakes the queue here because it dead-letters job 1, which frees its serial key.
+    Sample("claim('q', 'holder')", "claim('q', 'holder', 100)", roles="worker", wakes="q"),
     Sample("ack('q', 7, 1)", "ack('q', 4, 1)", roles="worker"),
     Sample("retry('q', 7, 1)", "retry('q', 4, 1)", roles="worker", wakes="q"),
     Sample(
@@ -73,7 +75,7 @@ _SAMPLES = [
     Sample("heartbeat('q', 4, 1)", roles="worker"),
     Sample("set_progress('q', 4, 1, '0')", roles="worker"),
     Sample(
-        "set_result('q', 7, 1, '0')",
+        "set_result('recorded', 7, 1, '0')",
         "set_result('q', 7, 1, '0') WHERE alkstore.set_history('q', 60)",
         roles="worker",
     ),
@@ -81,8 +83,9 @@ _SAMPLES = [
         "claim_with_capacity('q', 'holder', 100, 0)",
         "claim_with_capacity('q', 'holder', 100, 1, true, 'holder', 1)",
         roles="worker",
+        wakes="q",
     ),
-    Sample("claim_with_key_prefetch('q', 'holder', 100, 0)", roles="worker"),
+    Sample("claim_with_key_prefetch('q', 'holder', 100, 0)", roles="worker", wakes="q"),
     Sample("find_claims('q', 'holder', 1)", roles="worker"),
     Sample(
         "settle_batch('q', '{1, 4, 7}', '{1, 1, 1}', '{release, ack, fail}')",
