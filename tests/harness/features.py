@@ -119,13 +119,15 @@ def use_every_feature(target: str | Path, schema: str = "alkstore") -> None:
     A key or a notice moves the sequence past the stored jobs again, and so does `SKIP_IDS`.
     """
     with closing(_Database(target, schema)) as db:
+        sequence = f"{db.prefix}_job_id_seq"
         if db.is_postgres:
-            db.rows("SELECT setval(%s, 1000000000)", f"{db.prefix}_job_id_seq")
+            [position] = db.rows(f"SELECT last_value, is_called FROM {sequence}")
+            db.rows("SELECT setval(%s, 1000000000)", sequence)
         for version, use in _FEATURES:
             if db.since(version):
                 use(db)
         if db.is_postgres:
-            db.rows("SELECT setval(%s, 1, false)", f"{db.prefix}_job_id_seq")
+            db.rows("SELECT setval(%s, %s, %s)", sequence, *position)
         tables = set(db.tables()) - _ALWAYS_EMPTY
         empty = sorted(table for table in tables if not db.rows(f"SELECT 1 FROM {table} LIMIT 1"))
         assert not empty, f"add the features that fill {empty} to {__name__}"

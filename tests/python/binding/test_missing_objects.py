@@ -13,6 +13,7 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
 from alkstore.engines.sqlite import installation
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.commands import objects
 
@@ -269,6 +270,7 @@ def test_an_upgrade_is_reported_and_does_not_hide_a_lost_table(
     table = "__alkstore_job" if (engine, release) == ("sqlite", "0.1.0") else JOBS[engine]
     with closing(Database(engine, target)) as database:
         database.run(releases.installer(release, engine))
+        use_every_feature(target)
         database.drop("table", table)
         assert f": {table} (jobs). " in database.refusal()
     with pytest.raises(alkstore.MissingObjects, match=rf": {table} \(jobs\)\. "):

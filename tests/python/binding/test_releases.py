@@ -14,6 +14,7 @@ import psycopg
 import pytest
 
 import alkstore
+from tests.harness.features import use_every_feature
 from tests.harness.releases import ROOT, installer, releases, unpacked
 from tests.python.conftest import Databases
 from tests.python.helpers.releases import SAMPLED_RELEASES
@@ -122,6 +123,7 @@ def test_older_workers_keep_running_during_an_upgrade(empty: str, release: str) 
 @pytest.mark.parametrize("release", ["0.4.1", "0.7.0"])
 def test_an_open_store_obeys_a_limit_after_the_upgrade(empty: str, release: str) -> None:
     assert run(unpacked(release), "-m", "alkstore", "install", empty).returncode == 0
+    use_every_feature(empty)
     with subprocess.Popen(
         [sys.executable, OBEYS_LIMIT, empty],
         env={**os.environ, "PYTHONPATH": str(unpacked(release))},

@@ -16,6 +16,7 @@ import alkstore
 from alkstore.cli.commands import installation as _cli_sql
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.harness.server import free_port
 from tests.python.helpers.commands import already_installed, failure, installed, run
 from tests.python.helpers.platforms import needs_linux
@@ -277,6 +278,7 @@ def test_install_names_both_versions_of_an_upgrade(
 ) -> None:
     with closing(sqlite3.connect(sqlite_path)) as connection:
         connection.executescript(releases.installer("0.5.0", "sqlite"))
+        use_every_feature(sqlite_path)
     upgraded = f"upgraded alkstore from 0.5.0 to {SCHEMA_VERSION} in {sqlite_path}\n"
     assert run(capsys, "install", str(sqlite_path)) == (0, upgraded, "")
     assert run(capsys, "install", str(sqlite_path)) == (0, already_installed(sqlite_path), "")

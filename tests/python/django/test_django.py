@@ -21,6 +21,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore.testing import enqueued
+from tests.harness.features import data_preserved, use_every_feature
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
 from tests.python.helpers.django_example import EXAMPLE, Manage, output, running
@@ -49,7 +50,8 @@ def test_migrate_upgrades_the_schema_of_the_previous_release(
         connection = connect(Path(database))
         connection.executescript(installer(former, engine))
         version = "SELECT version FROM alkstore_version"
-    with closing(connection):
+    use_every_feature(database)
+    with closing(connection), data_preserved(database):
         assert connection.execute(version).fetchall() == [(former,)]
         for _ in range(2):
             output(manage("migrate"))

@@ -12,6 +12,7 @@ import alkstore
 from alkstore.engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
 from alkstore.tasks import App
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.postgres_upgrade import install_release
@@ -117,6 +118,7 @@ def test_version_mismatch_on_postgres(empty_pg_url):
 def test_version_mismatch_on_sqlite(command, target):
     with closing(sqlite3.connect(target)) as own:
         own.executescript(releases.installer("0.15.0", "sqlite"))
+        use_every_feature(target)
     assert command("stats")[2] == f"alkstore: {version_mismatch().partition(': ')[2]}"
     alkstore.open(target).close()
     assert command("stats")[0] == 0

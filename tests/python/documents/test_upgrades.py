@@ -12,6 +12,7 @@ from psycopg import errors
 
 import alkstore
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.postgres_upgrade import install_release
 from tests.python.helpers.sql_surface import FROZEN, sql_surface
 
@@ -80,8 +81,8 @@ def server(empty_pg_url):
 
 
 @pytest.fixture
-def file():
-    with closing(sqlite3.connect(":memory:", isolation_level=None)) as connection:
+def file(sqlite_path):
+    with closing(sqlite3.connect(sqlite_path, isolation_level=None)) as connection:
         yield connection
 
 
@@ -95,10 +96,11 @@ def grant(server, function):
 
 
 @pytest.mark.parametrize(("version", "names"), documented("SQLite", "arguments"))
-def test_a_sqlite_call_works_with_a_column_list(file, version, names):
+def test_a_sqlite_call_works_with_a_column_list(file, sqlite_path, version, names):
     values = {"queue": "'q'", "stream": "'s'", "name": "'n'", "payload": "'1'"}
     values |= {"spec": "'@every 1h'", "attempt": "1", "event_offset": "0"}
     file.executescript(releases.installer(version, "sqlite"))
+    use_every_feature(sqlite_path)
     inserts = []
     for name in names:
         query = f"SELECT name FROM pragma_table_info('alkstore_{name}')"
@@ -178,6 +180,7 @@ def test_a_query_works_with_listed_and_qualified_columns(engine, request):
     run = connection.executescript if is_sqlite else connection.execute
     view = "alkstore_dead_jobs" if is_sqlite else "alkstore.dead_jobs"
     run(releases.installer(VERSIONS[0], engine))
+    use_every_feature(request.getfixturevalue("sqlite_path" if is_sqlite else "empty_pg_url"))
     run(f"CREATE TABLE archive AS SELECT * FROM {view}; CREATE TABLE item (condition text)")
     columns = ", ".join(each[0] for each in connection.execute("SELECT * FROM archive").description)
     remedies = {
@@ -193,7 +196,7 @@ def test_a_query_works_with_listed_and_qualified_columns(engine, request):
         run(statement.format(corrected))
 
 
-def test_a_column_without_a_type_is_compared_with_a_number_or_cast(file):
+def test_a_column_without_a_type_is_compared_with_a_number_or_cast(file, sqlite_path):
     def compare():
         file.execute("INSERT INTO alkstore_publish(stream, payload) VALUES ('s', '1')")
         file.execute("""
@@ -203,6 +206,7 @@ def test_a_column_without_a_type_is_compared_with_a_number_or_cast(file):
         return file.execute(f"SELECT {comparisons} FROM alkstore_trimmed").fetchall()
 
     file.executescript(releases.installer("0.4.1", "sqlite"))
+    use_every_feature(sqlite_path)
     assert compare() == [(1, 1, 1)]
     file.executescript(alkstore.installer("sqlite"))
     assert compare() == [(0, 1, 1)]

@@ -11,6 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from tests.harness import front, releases
+from tests.harness.features import use_every_feature
 from tests.harness.front import rows
 from tests.python.conftest import Databases
 from tests.python.front.target import CANNOT_HOLD, DIRECTORY
@@ -637,6 +638,7 @@ def test_settle_batch_wakes_workers_unless_it_has_only_heartbeats(pg_url: str) -
 def install_router(release: str, router: str, *shards: str) -> None:
     for shard in shards:
         rows(shard, releases.installer(release, "postgres"))
+        use_every_feature(shard)
     front.configure_shards(router, list(shards))
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
     front.psql(router, front.psql(shards[0], f"\\i '{generator}'"))

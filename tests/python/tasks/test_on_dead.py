@@ -14,6 +14,7 @@ from alkstore import Fail, InvalidName, InvalidOption, RawJson, StopToken, insta
 from alkstore.tasks import App, DeadJob
 from alkstore.testing import adrain, drain, enqueued
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.waiting import until
 
@@ -316,6 +317,7 @@ for job in queue.claim_batch("w", 2):
 queue.claim_one("w").fail()
 """
     run_in_0_12(target, stores_notices)
+    use_every_feature(target)
     install(target)
     with closing(App(target)) as app:
         charge, seen = declare(app)

@@ -9,6 +9,7 @@ import pytest
 
 from alkstore.engines.installers import installer
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.roles import KINDS
 
@@ -200,6 +201,7 @@ def test_calls_need_no_stored_row(empty_pg_url):
     """[dump] On a schema-only dump of an upgraded database, and after emptying every table."""
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(releases.installer("0.1.0", "postgres").encode())
+        use_every_feature(empty_pg_url)
         connection.execute(installer("postgres").encode())
         text = dump(empty_pg_url)
         connection.execute("DROP SCHEMA alkstore CASCADE")

@@ -8,6 +8,7 @@ import psycopg
 
 from alkstore.engines.installers import installer
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.postgres_costs import Session
 from tests.python.helpers.waiting import until
 
@@ -70,9 +71,10 @@ def test_a_sweep_of_0_13_0_that_waits_for_the_upgrade_covers_the_tenants(empty_p
         psycopg.connect(empty_pg_url) as upgrade,
     ):
         sweeper.run(releases.installer("0.13.0", "postgres"))
+        use_every_feature(empty_pg_url)
         sweeper.run("SELECT alkstore.enqueue('q/tenant=a', '1')")
         assert sweeper.run(SWEEP) == [(0, 0)]
-        sweeper.run("UPDATE alkstore._job SET expires_at = '2000-01-01'")
+        sweeper.run("UPDATE alkstore._job SET expires_at = '2000-01-01' WHERE id = 1")
         upgrade.execute(installer("postgres").encode())
         blocked = pool.submit(sweeper.run, SWEEP)
         waiting = "SELECT 1 FROM pg_locks WHERE pid = %s AND NOT granted"

@@ -14,6 +14,7 @@ import pytest
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
+from tests.harness.features import OWN, use_every_feature
 from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.every_call import make_every_call
 
@@ -75,6 +76,7 @@ def managed_server():
 def test_an_administrator_installs_grants_upgrades_and_uninstalls():
     earlier = releases.installer("0.4.1", "postgres")
     run("admin", documented("CREATE ROLE alkstore_owner").replace(INSTALL, earlier))
+    use_every_feature(url("admin"))
     grants = documented("CREATE ROLE website").replace("LOGIN", "LOGIN PASSWORD 'secret'")
     run("admin", re.sub(".*website.*", "", grants))  # 0.4.1 has no grant_application
     assert run("shop", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
@@ -84,7 +86,7 @@ def test_an_administrator_installs_grants_upgrades_and_uninstalls():
         assert store.queue("q").claim_one("w").ack()
     assert run("monitor", "SELECT alkstore.version()") == [(SCHEMA_VERSION,)]
     run("admin", renamed("SELECT alkstore.grant_viewer('cron')"))
-    assert run("cron", "SELECT count(*) FROM alkstore.jobs") == [(0,)]
+    assert run("cron", f"SELECT count(*) FROM alkstore.jobs WHERE {OWN}") == [(0,)]
     doctor = [sys.executable, "-m", "alkstore", "doctor", "--url", url("admin")]
     assert "short sight" in subprocess.run(doctor, capture_output=True, text=True).stdout
     assert_works_and_uninstalls("admin", "alkstore_owner")
@@ -111,6 +113,7 @@ def test_a_role_that_only_owns_the_schema_can_install_and_upgrade(earlier):
     run("admin", renamed(setup))
     if earlier:
         run("tenant", releases.installer(earlier, "postgres"))
+        use_every_feature(url("tenant"))
     run("tenant", installer("postgres"))
     run("tenant", renamed("SELECT alkstore.grant_producer('shop')"))
     assert run("shop", "SELECT alkstore.enqueue('q', '1')") == [(1,)]

@@ -12,6 +12,7 @@ import pytest
 import alkstore
 from alkstore.cli.main import main
 from tests.harness import releases
+from tests.harness.features import OWN, use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.sqlite_upgrade import everything, statements
@@ -46,15 +47,19 @@ def complete():
 def install_with_jobs(path, release):
     with closing(connect(path)) as connection:
         connection.executescript(releases.installer(release, "sqlite") + FILL)
+        use_every_feature(path)
+        # The next job has the same ID in every release.
+        connection.execute("UPDATE sqlite_sequence SET seq = 1000 WHERE name = 'alkstore_enqueue'")
 
 
 def assert_works(path, complete, jobs):
     with closing(connect(path)) as connection:
         assert schema(connection) == complete
-        assert rows(connection, "SELECT count(*) FROM alkstore_jobs") == [(jobs,)]
-        assert rows(connection, "SELECT count(*) FROM alkstore_schedules") == [(min(jobs, 1),)]
+        assert rows(connection, f"SELECT count(*) FROM alkstore_jobs WHERE {OWN}") == [(jobs,)]
+        schedules = f"SELECT count(*) FROM alkstore_schedules WHERE {OWN}"
+        assert rows(connection, schedules) == [(min(jobs, 1),)]
         enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '3') RETURNING job_id"
-        assert rows(connection, enqueue) == [(jobs + 1,)]
+        assert rows(connection, enqueue) == [(1001 if jobs else 1,)]
 
 
 @pytest.mark.parametrize("run", [one_by_one, as_script])

@@ -10,6 +10,7 @@ import pytest
 
 from alkstore.engines.installers import installer
 from tests.harness import releases, sqlite_tap
+from tests.harness.features import use_every_feature
 
 # Every call that reports its result in a table, and everything that draws from sqlite_sequence.
 SUITE = [
@@ -74,9 +75,9 @@ def test_the_installer_inserts_no_row():
 
 
 def test_calls_work_on_a_schema_only_dump_of_an_upgraded_database(sqlite_path):
-    dump = schema_dump(
-        sqlite_path, releases.installer("0.1.0", "sqlite"), installer("sqlite"), WORK
-    )
+    connect(releases.installer("0.1.0", "sqlite"), path=sqlite_path).close()
+    use_every_feature(sqlite_path)
+    dump = schema_dump(sqlite_path, installer("sqlite"), WORK)
     with closing(connect(dump)) as connection:
         assert failures(connection) == {}
 

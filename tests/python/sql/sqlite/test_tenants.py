@@ -11,6 +11,7 @@ import pytest
 
 import alkstore
 from tests.harness import releases
+from tests.harness.features import use_every_feature
 from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
 
 
@@ -70,6 +71,7 @@ def test_a_queue_inherits_limits_after_an_upgrade_from_0_11_0(tmp_path: Path) ->
     path = tmp_path / "app.db"
     with closing(sqlite3.connect(path)) as database:
         database.executescript(releases.installer("0.11.0", "sqlite"))
+        use_every_feature(path)
         database.executescript("""
             INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=own', 3);
             INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q/tenant=a', value

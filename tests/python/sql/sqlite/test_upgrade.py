@@ -352,6 +352,7 @@ def test_user_objects_that_use_public_views_survive(former: Path) -> None:
 def test_an_upgrade_refuses_to_drop_user_objects_and_names_them(sqlite_path: Path) -> None:
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(releases.installer("0.1.0", "sqlite"))
+        use_every_feature(sqlite_path)
         connection.executescript("""
             CREATE TRIGGER acked INSTEAD OF INSERT ON alkstore_ack BEGIN SELECT 1; END;
             CREATE TRIGGER my_alkstore_log AFTER INSERT ON Alkstore_Enqueue BEGIN SELECT 1; END;
@@ -376,6 +377,7 @@ def test_a_shell_that_continues_after_a_refusal_changes_nothing(
     with closing(connect(sqlite_path)) as connection:
         if obstacle == "trigger":
             connection.executescript(releases.installer("0.1.0", "sqlite"))
+            use_every_feature(sqlite_path)
             connection.execute(
                 "CREATE TRIGGER acked INSTEAD OF INSERT ON alkstore_ack BEGIN SELECT 1; END"
             )
@@ -393,6 +395,7 @@ def test_a_shell_that_continues_after_a_refusal_changes_nothing(
 def test_a_shell_that_continues_on_a_full_disk_loses_nothing(sqlite_path: Path, room: int) -> None:
     with closing(connect(sqlite_path)) as connection:
         connection.executescript(releases.installer("0.1.0", "sqlite"))
+        use_every_feature(sqlite_path)
         jobs = [(f'"{number:0200}"',) for number in range(2000)]
         connection.executemany("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', ?)", jobs)
         connection.commit()
@@ -405,8 +408,8 @@ def test_a_shell_that_continues_on_a_full_disk_loses_nothing(sqlite_path: Path, 
     )
     assert "database or disk is full" in shell.stderr
     with closing(connect(sqlite_path)) as connection:
-        found = connection.execute("SELECT version, count(*) FROM alkstore_version, alkstore_jobs")
-        assert found.fetchall() == [("0.1.0", 2000)]
+        count = f"SELECT version, count(*) FROM alkstore_version, alkstore_jobs WHERE {OWN}"
+        assert rows(connection, count) == [("0.1.0", 2000)]
     assert alkstore.install(sqlite_path)
 
 
