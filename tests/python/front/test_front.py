@@ -638,10 +638,10 @@ def test_settle_batch_wakes_workers_unless_it_has_only_heartbeats(pg_url: str) -
 def install_router(release: str, router: str, *shards: str) -> None:
     for shard in shards:
         rows(shard, releases.installer(release, "postgres"))
-        use_every_feature(shard)
     front.configure_shards(router, list(shards))
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
     front.psql(router, front.psql(shards[0], f"\\i '{generator}'"))
+    use_every_feature(shards[0])  # last, because a new router refuses queues on the wrong shard
 
 
 def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(
