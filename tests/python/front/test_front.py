@@ -11,6 +11,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from tests.harness import front, releases
+from tests.harness.features import use_every_feature
 from tests.harness.front import rows
 from tests.python.conftest import Databases
 from tests.python.front.target import CANNOT_HOLD, DIRECTORY
@@ -595,6 +596,7 @@ def install_router(release: str, router: str, *shards: str) -> None:
     front.configure_shards(router, list(shards))
     generator = releases.unpacked(release) / "alkstore/sql/postgres/front.sql"
     front.psql(router, front.psql(shards[0], f"\\i '{generator}'"))
+    use_every_feature(shards[0])  # last, because a new router refuses queues on the wrong shard
 
 
 def test_roles_on_a_router_of_0_8_1_gain_only_the_calls_that_replace_theirs(
