@@ -7,11 +7,13 @@ two methods of its executor. They do nothing extra unless an installation is def
 
 from __future__ import annotations
 
+import ast
 import sqlite3
 import sys
 from collections.abc import Iterator
 from contextlib import suppress
 from functools import cache, wraps
+from importlib.util import find_spec
 from inspect import getsource
 from itertools import islice
 from typing import Any
@@ -28,6 +30,7 @@ from ..engines.adapters import SQLITE
 from ..engines.sqlite.installation import version
 from .connections import log
 from .database import install
+from .sqlite3 import pool
 
 # The aliases whose installation is deferred, with a watcher for each thread's connection.
 _deferred: dict[str, list[_Watcher]] = {}
@@ -105,12 +108,42 @@ def _install_after_failure(connection: Any, error: BaseException) -> None:
 
 def _may_connect_to_alkstore(migration: Any) -> bool:
     """True if the migration might use alkstore on a connection that no watcher sees."""
-    if all(operation.reduces_to_sql for operation in migration.operations):
+    if not _runs_python(migration.operations):
         return False
-    with suppress(KeyError, OSError, TypeError):  # there is no source file
-        if "alkstore" in getsource(sys.modules[migration.__module__]):
-            return True
-    return not migration.atomic
+    try:
+        source = getsource(sys.modules[migration.__module__])
+    except (KeyError, OSError, TypeError):  # there is no source file
+        return True
+    if not migration.atomic or "alkstore" in source or "call_command" in source:
+        return True
+    imported = []
+    for node in ast.walk(ast.parse(source)):
+        if isinstance(node, ast.Import):
+            imported += [each.name for each in node.names]
+        elif isinstance(node, ast.ImportFrom):
+            imported.append(migration.__module__ if node.level else node.module or "")
+    return not all(_is_library(name.partition(".")[0]) for name in imported)
+
+
+def _runs_python(operations: Any) -> bool:
+    return any(
+        not each.reduces_to_sql or _runs_python(getattr(each, "database_operations", ()))
+        for each in operations
+    )
+
+
+def _is_library(package: str) -> bool:
+    """False for the project's own code, which may open connections to its database."""
+    if package == "django" or package in sys.stdlib_module_names:
+        return True
+    try:
+        spec = find_spec(package)
+    except ValueError:  # the module was created at run time
+        return False
+    if spec is None:  # an optional import
+        return True
+    paths = spec.submodule_search_locations or [spec.origin or ""]
+    return all("site-packages" in path or "dist-packages" in path for path in paths)
 
 
 def _watch_other_thread(connection: Any, **_: Any) -> None:
@@ -165,7 +198,7 @@ class _Watcher:
 
     def _subclass(self) -> type:
         base = self._class
-        backend = ("django.", *(each.__module__ for each in base.__mro__[:-1]))
+        backend = ("django.", pool.__name__, *(each.__module__ for each in base.__mro__[:-1]))
 
         def get_driver(connection: Any) -> Any:
             if not sys._getframe(1).f_globals.get("__name__", "").startswith(backend):

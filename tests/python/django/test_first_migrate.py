@@ -22,7 +22,7 @@ DATABASES = {
 }
 TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 """
-# The migrations import these, so that their own files do not mention alkstore.
+# The migrations import these from a library, so that their own files do not mention alkstore.
 TOOLS = """
 import asyncio, os, sqlite3
 from contextlib import suppress
@@ -45,7 +45,7 @@ def is_installed(using="default"):
     return "alkstore_enqueue" in connections[using].introspection.table_names()
 """
 FIRST = """
-from shop.tools import *
+from shop_tools import *
 
 class Migration(migrations.Migration):
     operations = [
@@ -54,7 +54,7 @@ class Migration(migrations.Migration):
     ]
 """
 SECOND = """
-from shop.tools import *
+from shop_tools import *
 
 def run(apps, editor):
     Order = apps.get_model("shop", "Order")
@@ -73,13 +73,15 @@ MIGRATE = "call_command('migrate')"
 @pytest.fixture(autouse=True)
 def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    monkeypatch.setenv("PYTHONPATH", f"{ROOT / 'python'}{os.pathsep}{tmp_path}")
+    paths = ROOT / "python", tmp_path, tmp_path / "site-packages"
+    monkeypatch.setenv("PYTHONPATH", os.pathsep.join(map(str, paths)))
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "settings")
     Path("shop/migrations").mkdir(parents=True)
     for name in ("__init__", "models", "migrations/__init__"):
         Path(f"shop/{name}.py").touch()
     Path("settings.py").write_text(SETTINGS)
-    Path("shop/tools.py").write_text(TOOLS)
+    Path("site-packages").mkdir()
+    Path("site-packages/shop_tools.py").write_text(TOOLS)
     Path("shop/migrations/0001_first.py").write_text(FIRST)
 
 
@@ -89,7 +91,7 @@ def add_migration(body: str = "", *, operations: str = RUN, atomic: bool = True)
 
 
 def run(code: str = MIGRATE, *, succeeds: bool = True) -> str:
-    program = f"import django; django.setup()\nfrom shop.tools import *\n{dedent(code)}"
+    program = f"import django; django.setup()\nfrom shop_tools import *\n{dedent(code)}"
     done = subprocess.run(
         [sys.executable, "-c", program], capture_output=True, text=True, timeout=120
     )
@@ -165,6 +167,47 @@ def test_a_migration_that_is_not_atomic_can_enqueue_on_its_own_connection() -> N
     add_migration("with sqlite3.connect('default.db') as c: c.execute(ENQUEUE)", atomic=False)
     run()
     assert jobs() == 1
+
+
+SEED = """
+from django.core.management import BaseCommand
+from shop_tools import ENQUEUE, sqlite3
+
+def seed():
+    with sqlite3.connect("default.db") as connection:
+        connection.execute(ENQUEUE)
+
+class Command(BaseCommand):
+    def handle(self, **_):
+        seed()
+"""
+
+
+@pytest.mark.parametrize(
+    ("body", "operations"),
+    [
+        ("from shop.seed import seed; seed()", RUN),
+        ("from ..seed import seed; seed()", RUN),
+        ("import shop.seed; shop.seed.seed()", f"migrations.SeparateDatabaseAndState([{RUN}])"),
+        ("call_command('seed')", RUN),
+    ],
+)
+def test_a_helper_can_enqueue_on_its_own_connection(body: str, operations: str) -> None:
+    Path("shop/management/commands").mkdir(parents=True)
+    for name in ("seed", "management/commands/seed"):
+        Path(f"shop/{name}.py").write_text(SEED)
+    add_migration(body, operations=operations)
+    run("call_command('migrate', 'shop')")
+    assert jobs() == 1
+
+
+def test_connecting_with_the_reusing_engine_does_not_install() -> None:
+    Path("settings.py").write_text(SETTINGS.replace("django.db.backends", "alkstore.django"))
+    add_migration("""
+        Order.objects.create()  # takes the write lock
+        assert asyncio.run(Order.objects.acount()) == 3 and not is_installed()
+    """)
+    run("call_command('migrate', 'shop')")
 
 
 @pytest.mark.parametrize("atomic", [True, False])
