@@ -113,6 +113,7 @@ SET LOCAL client_min_messages = warning;
 \ir batches/cancel_batch.sql
 \ir queue/reschedule.sql
 \ir queue/replace_job.sql
+\ir queue/debounce.sql
 \ir queue/revive.sql
 \ir queue/discard.sql
 \ir queue/sweep_expired.sql

@@ -95,6 +95,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/batches/cancel_batch.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
+.read sql/sqlite/queue/debounce.sql
 .read sql/sqlite/queue/revive.sql
 .read sql/sqlite/queue/discard.sql
 .read sql/sqlite/queue/sweep_expired.sql

@@ -263,6 +263,11 @@ class Postgres(Driver, streams.Postgres):
         sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
         return bool(self.run(sql, queue, key, payload, *delays)[0][0])
 
+    def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
+        names = ", ".join(map(self._option, options))
+        sql = f"SELECT alkstore.debounce(%s, payload => %s::text, {names})"
+        return self.run(sql, queue, payload, *options.values())[0][0]
+
     def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
         sql = "SELECT alkstore.add_children(%s, %s::bigint, %s, %s::bigint[])"
         return bool(self.run(sql, queue, id, child_queue, ids)[0][0])
@@ -541,6 +546,13 @@ class Sqlite(Driver, streams.Sqlite):
             "VALUES (?, ?, ?, ?, ?) RETURNING queue"
         )
         return bool(self.run(sql, queue, key, payload, *delays))
+
+    def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
+        sql = f"""
+            INSERT INTO alkstore_debounce(queue, payload, {", ".join(options)})
+            VALUES (?, ?{", ?" * len(options)}) RETURNING (SELECT job_id FROM alkstore_debounced)"""
+        rows = self.run(sql, queue, payload, *options.values())
+        return rows[0][0] if rows else None
 
     def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
         sql = (

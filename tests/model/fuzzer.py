@@ -172,6 +172,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "cancel_batch": ("queue", "job_id", "n"),
     "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
     "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
+    "debounce": ("queue", "payload", "delay_s", "max_delay_s", *OPTIONS[2:]),
     "set_history": ("queue", "keep_s"),
     "set_dead_notice": ("queue", "notice_queue"),
     "revive": ("queue", "job_id"),
@@ -290,6 +291,8 @@ class Fuzzer:
                 given.append(argument)
         if call == "replace_job":
             given = [*dict.fromkeys([*given, "unique_key", *["delay_s"] * rng.randint(0, 1)])]
+        if call == "debounce":
+            given = [*dict.fromkeys([*given, "unique_key", "delay_s"])]
         if call == "set_schedule" and rng.random() < 0.3:  # An interval.
             given = [argument for argument in given if argument not in ("run_times", "payloads")]
         return call, given
@@ -332,6 +335,8 @@ class Fuzzer:
         if not had_effect and not error and "replace_job(" in statement:
             # At its maximum delay, a job loses its unique_key although the call returns false.
             had_effect = "max_delay_s" in statement and after != self.before
+        if not error and "debounce(" in statement:
+            had_effect = True  # A replacement returns no ID.
         if not had_effect and after != self.before:
             problems += [f"unexpected change {row:.300}" for row in sorted(after ^ self.before)]
         outcome = (

@@ -285,6 +285,14 @@ class Model(Streams):
         job.payload = payload
         return True
 
+    def debounce(
+        self, queue: str, payload: str, delay_s: int, max_delay_s: int, **options: Any
+    ) -> int | None:
+        if self.replace_job(queue, options["unique_key"], payload, delay_s, max_delay_s):
+            return None
+        options["serial_key"] = options["serial_key"] or f"debounce={options['unique_key']}"
+        return self.enqueue(queue, payload, delay_s=min(delay_s, max_delay_s), **options)
+
     def move_to(self, job: Job, run_at: int) -> None:
         can_wait = job.is_debounced or (job.serial_key is None and not self.awaits_child(job))
         if run_at > self.now and not can_wait:

@@ -179,19 +179,22 @@ class StateMachine(
         self.enqueue(rng, (self.choose_queue(rng, "aaB"), rng.choice(KEYS)))
 
     def debounce(self, rng: Random) -> None:
-        queue, delay_s = self.choose_queue(rng, "a"), rng.choice((0, 0, 1, 4))
-        arguments = (queue, "debounced", str(len(self.step_log)), delay_s, rng.choice((0, 3)))
-        self.log_step(f"debounce with {arguments}")
-        is_replaced = self.model.replace_job(*arguments)
-        self.assert_agree(is_replaced, lambda driver: driver.replace_job(*arguments))
-        if not is_replaced:
-            self.add_jobs(
-                rng,
-                queue,
-                1,
-                lambda driver, queue, texts, options: [driver.enqueue(queue, texts[0], options)],
-                {"unique_key": "debounced", "serial_key": "debounce=k", "delay_s": delay_s},
-            )
+        queue, payload = self.choose_queue(rng, "a"), str(len(self.step_log))
+        options = self.choose_options(rng, queue) | {
+            "unique_key": "debounced",
+            "serial_key": rng.choice(("debounce=k",) * 5 + (None,)),
+            "delay_s": rng.choice((0, 0, 1, 4)),
+        }
+        del options["run_at"]
+        options["max_delay_s"] = 0 if options["expires_s"] == 1 else rng.choice((0, 3))
+        if self.is_full() and not self.model.deduplicating(queue, "debounced"):
+            return
+        self.log_step(f"debounce in {queue}, {options}")
+        added = self.on_each_driver(lambda driver: driver.debounce(queue, payload, options))
+        if (id := self.model.debounce(queue, payload, **options)) is None:
+            assert added == [None] * len(self.drivers), f"{added}, but the model replaced a job"
+        else:
+            self.map_ids(id, added)
 
     def enqueue_batch(self, rng: Random) -> None:
         self.add_jobs(

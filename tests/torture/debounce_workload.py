@@ -33,6 +33,11 @@ class Debouncer(Actor):
         options = OPTIONS | {"unique_key": key, "delay_s": delay_s}
 
         def action() -> str:
+            if delay_s is not None and self.rng.random() < 0.5:
+                limited = options | {"max_delay_s": max_delay_s}
+                job_id = self.driver.debounce(DEBOUNCED_QUEUE, text, limited)
+                return "replaced" if job_id is None else "enqueued"
+            # Packages before 0.18.0 make these calls, and may be running at the same time.
             while not self.driver.replace_job(DEBOUNCED_QUEUE, key, text, delay_s, max_delay_s):
                 if self.driver.enqueue(DEBOUNCED_QUEUE, text, options) is not None:
                     return "enqueued"

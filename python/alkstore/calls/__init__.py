@@ -150,6 +150,9 @@ class Calls(Protocol):
     def enqueue(self, queue: str, payload: str, **options: int | str) -> Call[int | None]:
         """Return the new job ID, or None for a duplicate `unique_key`. `payload` is JSON text."""
 
+    def debounce(self, queue: str, payload: str, **options: int | str) -> Call[int | None]:
+        """Return the new job ID, or None if the waiting job was updated."""
+
     def enqueue_batch(
         self, queue: str, payloads: Iterable[Any], **options: int | str
     ) -> Call[list[int]]:

@@ -60,9 +60,8 @@ BEGIN
   RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.replace_job(text, text, anycompatible, bigint, bigint) IS
-'Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first claim. To debounce,
-repeat until one step succeeds: call this function and, if it returns false, `enqueue` with the key and a
-`serial_key` that starts with `debounce=`.
+'Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first claim. To add a job
+if there is none, use `debounce`.
 
 - `payload`: the new JSON.
 - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.

@@ -196,6 +196,8 @@ DROP VIEW IF EXISTS main.alkstore_claimed_json;
 DROP VIEW IF EXISTS main.alkstore_consumers;
 DROP VIEW IF EXISTS main.alkstore_dead_job_details;
 DROP VIEW IF EXISTS main.alkstore_dead_jobs;
+DROP VIEW IF EXISTS main.alkstore_debounce;
+DROP VIEW IF EXISTS main.alkstore_debounced;
 DROP VIEW IF EXISTS main.alkstore_deleted;
 DROP VIEW IF EXISTS main.alkstore_discard;
 DROP VIEW IF EXISTS main.alkstore_doctor;

@@ -1,6 +1,5 @@
 -- alkstore_replace_job: Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first
--- claim. To debounce, make this call and, if it returns no row, enqueue in the same transaction with the key and a
--- `serial_key` that starts with `debounce=`.
+-- claim. To add a job if there is none, use `alkstore_debounce`.
 --
 -- - `payload`: the new JSON text.
 -- - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.

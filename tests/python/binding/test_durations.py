@@ -88,6 +88,7 @@ def calls(store):
         "Queue.reschedule": partial(queue.reschedule, 1),
         "Outbox.reschedule": partial(store.outbox("o").reschedule, 1),
         "Queue.replace_job": partial(queue.replace_job, "key", {}, delay_s=1),
+        "Queue.debounce": partial(queue.debounce, "key", {}, delay_s=1, max_delay_s=0),
         "JobHandle.release": lambda **given: claimed(store).release(**given),
         "Snooze": alkstore.Snooze,
         "JobHandle.heartbeat": lambda **given: claimed(store).heartbeat(**given),

@@ -94,7 +94,7 @@ def test_changes_postpone_a_job_by_at_most_five_minutes(change, store, target):
 
 @pytest.fixture
 def producer(store, target):
-    """The URL of a role that has created the function, and debounced job 1."""
+    """The URL of a role that has debounced job 1."""
     Clock(target)
     with granted(DEBOUNCE, target) as url:
         with psycopg.connect(url) as connection:
@@ -107,20 +107,22 @@ def test_concurrent_changes_with_any_payload_type_share_one_job(producer, store,
     def change(number):
         kind = ["text", "json", "jsonb"][number % 3]
         with psycopg.connect(producer) as connection:
-            connection.execute(f"SELECT debounce('q', %s, %s::{kind})", ["k" * 246, "[1]"])
+            connection.execute(
+                f"SELECT alkstore.debounce('q', %s, %s::{kind}, 30)", ["k" * 255, "[1]"]
+            )
 
     at_once(change, [(number,) for number in range(AT_ONCE)])
     assert count(store, engine, "queue = 'q'") == 1
 
 
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_the_loop_ends_if_its_snapshot_misses_the_waiting_job(producer, store):
+def test_the_call_fails_if_its_snapshot_misses_the_waiting_job(producer, store):
     with psycopg.connect(producer, options="-c statement_timeout=60s") as connection:
         connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
         connection.execute("SELECT 1")
         store.queue("q").enqueue(1, unique_key="k")
         with pytest.raises(psycopg.errors.SerializationFailure):
-            connection.execute("SELECT debounce('q', 'k', '2')")
+            connection.execute("SELECT alkstore.debounce('q', 'k', '2', 30)")
 
 
 # -- Cancelling a nested batch

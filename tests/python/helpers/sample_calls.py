@@ -107,6 +107,9 @@ _SAMPLES = [
         roles="producer",
         wakes="q",
     ),
+    Sample(
+        "debounce('q', 'u', '0', 60)", "debounce('q', 'v', '0', 0)", roles="producer", wakes="q"
+    ),
     Sample("add_children('q', 10, 'q', '{11, 12, 13}')", roles="producer"),
     Sample("cancel_batch('q', 4)", roles="application", wakes="q"),
     Sample("set_history('q', 60)", roles="operator"),

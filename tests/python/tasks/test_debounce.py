@@ -1,16 +1,20 @@
 """`using(unique_key=..., debounce_s=...)` runs one job with the last call's arguments."""
 
 import asyncio
+from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing, suppress
 from datetime import timedelta
+from hashlib import sha256
 
 import psycopg
 import pytest
 
-from alkstore import InvalidOption, Queue, Retry
+from alkstore import InvalidOption, Retry, install
 from alkstore.tasks import App
 from alkstore.testing import drain, enqueued
 from tests.python.helpers.clock import START, Clock, after
+from tests.python.helpers.postgres_upgrade import create_role, install_release
+from tests.python.helpers.roles import Roles
 
 
 def declare(app, **options):
@@ -107,20 +111,50 @@ def test_a_producer_role_can_debounce_in_an_async_transaction(roles):
         assert [job["args"] for job in enqueued(owner.store, "default")] == [["c"]]
 
 
-def test_the_last_arguments_survive_a_claim_between_the_calls(engine_app, monkeypatch):
-    """Another producer enqueues after the first replace_job, and a worker claims that job."""
-    index, other = declare(engine_app, debounce_s=0), engine_app.store.queue("default")
-    enqueue, claimed = Queue.enqueue, []
+@pytest.mark.parametrize("key", ["é" * 123, "é" * 123 + "k"], ids=["246 bytes", "247 bytes"])
+def test_jobs_are_shared_with_the_calls_of_earlier_packages(engine_app, key):
+    suffix = sha256(key.encode()).hexdigest() if key.endswith("k") else key
+    queue = engine_app.store.queue("default", visibility_timeout_s=7)
+    queue.enqueue("old", unique_key=key, serial_key=f"debounce={suffix}", delay_s=600)
+    assert queue.debounce(key, "new", delay_s=0) is None
+    running = queue.claim_one("w")
+    job_id = queue.debounce(key, "newer", delay_s=0, priority=2, max_attempts=5)
+    assert queue.replace_job(key, "last", delay_s=0)
+    job = queue.get_job(job_id)
+    assert (running.payload, job.payload, job.serial_key) == ("new", "last", running.serial_key)
+    assert (job.priority, job.max_attempts, job.visibility_timeout_s) == (2, 5, 7)
 
-    def interleaved(queue, payload, **options):
-        monkeypatch.undo()
-        other.enqueue({"task": "index", "args": ["other"]}, unique_key="k")
-        assert enqueue(queue, payload, **options) is None
-        claimed.append(other.claim_one("w").payload["args"])
 
-    monkeypatch.setattr(Queue, "enqueue", interleaved)
-    assert index.enqueue("last") is not None
-    assert (claimed, texts(index)) == ([["other"]], ["last"])
+@pytest.mark.slow
+def test_a_role_with_individual_grants_can_debounce_after_an_upgrade(empty_pg_url):
+    install_release("0.17.0", empty_pg_url, fill=False)
+    with closing(Roles(empty_pg_url)) as roles:
+        calls = ("version", "enqueue", "replace_job")
+        url = create_role(roles, *(f"FUNCTION alkstore.{call}" for call in calls))
+        install(empty_pg_url)
+        with closing(App(url)) as app:
+            index = declare(app, debounce_s=3600)
+            assert (index.enqueue("a"), index.enqueue("b")) == (1, None)
+
+
+def test_concurrent_producers_never_lose_the_last_payload(engine_app):
+    queue, ran = engine_app.store.queue("default"), []
+
+    def work():
+        while job := queue.claim_one("w"):
+            ran.append(job.payload)
+            job.ack()
+
+    with ThreadPoolExecutor(5) as pool:
+        for version in range(20):
+            calls = [pool.submit(queue.debounce, "k", None, delay_s=0) for _ in range(4)]
+            worker = pool.submit(work)
+            for call in calls:
+                call.result()
+            queue.debounce("k", version, delay_s=0)
+            worker.result()
+            work()
+            assert ran[-1] == version
 
 
 def test_a_stale_snapshot_fails_instead_of_losing_the_arguments(pg_url):

@@ -25,6 +25,7 @@ session producer
 step begin      { BEGIN; }
 step postpone   { SELECT alkstore.replace_job('q', 'u', '"last"', delay_s => 5); }
 step enqueue    { SELECT alkstore.enqueue('q', '"last"', unique_key => 'u', serial_key => 'debounce=u'); }
+step debounce   { SELECT alkstore.debounce('q', 'u', '"last"', 0); }
 step commit     { COMMIT; }
 
 # The new delay holds, whichever call comes first.
@@ -34,3 +35,7 @@ permutation obegin ack postpone ocommit claim advance claim
 permutation begin postpone advance sweep commit sweep claim
 # An enqueue that has waited for the unique_key goes behind the job that was added meanwhile.
 permutation obegin cancel enqueue oenqueue advance overdue ocommit ack claim
+# debounce finds no job to replace, and then meets one that another producer has added. It replaces that job's payload.
+permutation cancel obegin oenqueue debounce ocommit ack claim
+# If the job is claimed first, debounce adds another.
+permutation ack obegin claim debounce ocommit

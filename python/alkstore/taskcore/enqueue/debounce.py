@@ -2,68 +2,25 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterator, Mapping
-from functools import partial
-from hashlib import sha256
+from collections.abc import Mapping
 from typing import Any
 
-from ...calls.arguments import name_text
-from ...errors import Busy, InvalidOption
+from ...errors import InvalidOption
 from ...queue import Queue
 from ..declarations import DEBOUNCE_OPTIONS, check_expiry, in_range
 
-# A round fails only if another producer adds a job between its two calls.
-_MAX_ROUNDS = 100
 
+def enqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> Any:
+    """Enqueue with the options of `using()`.
 
-def enqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> int | None:
-    """Enqueue with the options of `using()`. Returns None if no job was added."""
-    if options.keys().isdisjoint(DEBOUNCE_OPTIONS):
-        job_id: int | None = queue.enqueue(payload, **check_expiry(options))
-        return job_id
-    steps = _steps(queue, payload, options)
-    while not (result := next(steps)()):
-        pass
-    return None if result is True else int(result)
-
-
-async def aenqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> int | None:
-    """The version of `enqueue` for the queue of an async store."""
-    if options.keys().isdisjoint(DEBOUNCE_OPTIONS):
-        plain: Any = queue.enqueue(payload, **check_expiry(options))
-        job_id: int | None = await plain
-        return job_id
-    steps = _steps(queue, payload, options)
-    while not (result := await next(steps)()):
-        pass
-    return None if result is True else int(result)
-
-
-def _steps(
-    queue: Queue[Any], payload: Any, options: Mapping[str, Any]
-) -> Iterator[Callable[[], Any]]:
-    """Yield the calls to make until one succeeds.
-
-    After `replace_job` has found no job, another producer can add one, which a worker can claim
-    before the next `replace_job`. Stopping after a fixed sequence would lose the payload.
+    Returns the ID, or None if no job was added. On an async store, the result must be awaited.
     """
-    delay_s, max_delay_s = _delays(options)
-    others = {name: value for name, value in options.items() if name not in DEBOUNCE_OPTIONS}
-    key, tx = options["unique_key"], options.get("tx")
-    others |= {"delay_s": delay_s, "serial_key": _debounce_key(name_text("unique_key", key))}
-    replace: Any = queue.replace_job
-    for _ in range(_MAX_ROUNDS):
-        yield partial(replace, key, payload, delay_s=delay_s, max_delay_s=max_delay_s, tx=tx)
-        yield partial(queue.enqueue, payload, **others)
-    raise Busy(f"the job with unique_key {key!r} changed {_MAX_ROUNDS} times in a row: try again")
-
-
-def _debounce_key(unique_key: str) -> str:
-    """Return the `serial_key` that keeps the runs in order. A long key is hashed to fit."""
-    key = f"debounce={unique_key}"
-    return (
-        key if len(key.encode()) <= 255 else f"debounce={sha256(unique_key.encode()).hexdigest()}"
-    )
+    if options.keys().isdisjoint(DEBOUNCE_OPTIONS):
+        return queue.enqueue(payload, **check_expiry(options))
+    given = {name: value for name, value in options.items() if value is not None}
+    given["delay_s"], given["max_delay_s"] = _delays(options)
+    del given["debounce_s"]
+    return queue.debounce(payload=payload, **given)
 
 
 def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
@@ -88,7 +45,6 @@ def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
         delay_s = min(delay_s + 1, 2**31 - 1)
     if "max_delay_s" in options:
         max_delay_s = in_range("max_delay_s", options["max_delay_s"], 0)
-        delay_s = min(delay_s, max_delay_s)
     if options.get("expires_s") is not None:
         expires_s = in_range("expires_s", options["expires_s"], 1)
         if max_delay_s is None or max_delay_s >= expires_s:

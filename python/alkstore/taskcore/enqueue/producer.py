@@ -144,10 +144,11 @@ class Producer:
     def _enqueue(self, payload: dict[str, Any]) -> int | None:
         if not (self._definition.middleware or self._extras or self._definition.database.inline):
             queue = self._find_queue(self._store(), self.queue)
-            return debounce.enqueue(queue, payload, self._options)
+            plain_id: int | None = debounce.enqueue(queue, payload, self._options)
+            return plain_id
         with self._enqueueing([payload]) as ([payload], job_ids):
             queue = self._find_queue(self._store(), self.queue)
-            job_id = debounce.enqueue(queue, payload, self._options)
+            job_id: int | None = debounce.enqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         if inline := self._definition.database.inline:
             inline.run(self._new_jobs(job_ids), self._options.get("tx"))
@@ -156,7 +157,7 @@ class Producer:
     async def _aenqueue(self, payload: dict[str, Any]) -> int | None:
         async with self._aenqueueing([payload]) as ([payload], job_ids):
             queue = self._find_queue(await self._async_store(), self.queue)
-            job_id = await debounce.aenqueue(queue, payload, self._options)
+            job_id: int | None = await debounce.enqueue(queue, payload, self._options)
             job_ids += [] if job_id is None else [job_id]
         if inline := self._definition.database.inline:
             await inline.arun(self._new_jobs(job_ids), self._options.get("tx"))

@@ -438,6 +438,14 @@ def test_commands_and_pages_show_jobs_and_limits(site, operator, capsys, role):
         assert pages.get(f"/{path}").status_code == 200
 
 
+def test_a_producer_debounces(site, operator):
+    with site.open("producer") as store:
+        job_id = store.queue("bursts").debounce("k" * 255, "first", delay_s=600)
+        assert store.queue("bursts").debounce("k" * 255, "last", delay_s=0) is None
+    job = operator.queue("bursts").claim_one("w")
+    assert (job.id, job.payload) == (job_id, "last")
+
+
 def test_an_expired_debounced_job_sends_a_notice_and_passes_its_turn(operator):
     queue, alerts = operator.queue("debounced"), operator.queue("debounce alerts")
     queue.set_dead_notice(alerts.name)

@@ -59,6 +59,7 @@ CASES = {
     "revive": ([SERIAL, CLAIM, FAIL], "revive('q', 101)"),
     "discard": ([JOBS, CLAIM, FAIL], "discard('q', 101)"),
     "replace_job": ([UNIQUE], "replace_job('q', 'u', '2')"),
+    "debounce": ([UNIQUE], "debounce('q', 'u', '2', 60) IS NULL"),
     "reschedule": ([JOBS], "reschedule('q', 101, 60)"),
     "add_children": ([JOBS], CHILDREN),
     "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "cancelled FROM cancel_batch('q', 102)"),

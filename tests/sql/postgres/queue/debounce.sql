@@ -1,6 +1,6 @@
--- Serial keys with the prefix debounce=
+-- debounce, and serial keys with the prefix debounce=
 BEGIN;
-SELECT plan(12);
+SELECT plan(19);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -152,6 +152,60 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$);
 SELECT pg_temp.advance(300);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '2');
 SELECT pg_temp.verdict('[debounce] the claim that dead-letters an exhausted job returns its due successor');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => 5, max_delay_s => 20, priority => 2, expires_s => 30) id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.advance(3);
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 5, priority => 9) id WHERE id IS NOT NULL $$);
+SELECT pg_temp.expect($$ SELECT payload, run_at, priority, expires_at, serial_key FROM alkstore.jobs ORDER BY job_id $$, '2|1000000008|2|1000000030|debounce=u');
+SELECT pg_temp.verdict('[debounce] the call adds a job with its options, and then replaces and postpones it');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => 0, max_attempts => 4, visibility_timeout_s => 6, backoff_base_s => 7, dead_letter_retention_s => 8) id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.expect($$ SELECT max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s FROM alkstore.jobs ORDER BY job_id $$, '4|6|7|8');
+SELECT pg_temp.verdict('[debounce] the call stores the options for retries');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => '10', max_delay_s => '9') id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.advance(10);
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, max_delay_s => 9) id WHERE id IS NOT NULL $$, '2');
+SELECT pg_temp.expect($$ SELECT payload, run_at FROM alkstore.jobs ORDER BY job_id $$, '1|1000000009', '2|1000000011');
+SELECT pg_temp.verdict('[debounce] max_delay_s caps the first delay, and a later call adds another job');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => 0) id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.expect($$ SELECT job_id, attempt FROM alkstore.claim('q', worker_id => 'w') $$, '1|1');
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 0) id WHERE id IS NOT NULL $$, '2');
+SELECT pg_temp.expect($$ SELECT job_id, attempt FROM alkstore.claim('q', worker_id => 'w') $$);
+SELECT pg_temp.verdict('[debounce] a call after the claim adds a job that waits');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_dead_notice('q', notice_queue => 'n');
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => 0, max_delay_s => 0, expires_s => 1) id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.advance(2);
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 0) id WHERE id IS NOT NULL $$, '2');
+SELECT pg_temp.expect($$ SELECT queue, state FROM alkstore.jobs ORDER BY job_id $$, 'q|dead', 'q|pending', 'n|pending');
+SELECT pg_temp.verdict('[debounce] the call returns its own job if an expired one sends a notice');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.debounce('q', repeat('k', n), '1', 0) FROM generate_series(246, 247) n;
+SELECT pg_temp.expect($$ SELECT length(serial_key), substr(serial_key, 1, 17) FROM alkstore.jobs ORDER BY job_id $$, '255|debounce=kkkkkkkk', '73|debounce=000fab32');
+SELECT pg_temp.verdict('[debounce] a unique_key of over 246 bytes is hashed');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.expect($$ SELECT id FROM alkstore.debounce('q', unique_key => 'u', payload => '1', delay_s => 5, serial_key => 'debounce=x') id WHERE id IS NOT NULL $$, '1');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => NULL) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => -1) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, max_delay_s => -1) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, max_attempts => 0) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, expires_s => 9) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, expires_s => 9, max_delay_s => 9) $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '2', delay_s => 1, serial_key => 's') $$, 'AK003, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => NULL, payload => '2', delay_s => 1) $$, 'AK001, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('__alkstore_q', unique_key => 'u', payload => '2', delay_s => 1) $$, 'AK001, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '{', delay_s => 1) $$, 'AK002, untouched');
+SELECT pg_temp.expect($$ SELECT payload, serial_key FROM alkstore.jobs ORDER BY job_id $$, '1|debounce=x');
+SELECT pg_temp.verdict('[debounce] invalid arguments are rejected even if a job is waiting');
 
 SELECT * FROM finish();
 ROLLBACK;

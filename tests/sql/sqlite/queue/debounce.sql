@@ -1,4 +1,4 @@
--- Serial keys with the prefix debounce=
+-- debounce, and serial keys with the prefix debounce=
 
 -- [debounce] a job with a debounce key can be delayed, postponed and rescheduled
 INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key, delay_s) VALUES ('q', '1', 'u', 'debounce=u', 5);
@@ -218,3 +218,100 @@ UPDATE test_clock SET now = now + 300;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
+
+-- [debounce] the call adds a job with its options, and then replaces and postpones it
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s, priority, expires_s)
+VALUES ('q', 'u', '1', 5, 20, 2, 30)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+UPDATE test_clock SET now = now + 3;
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, priority) VALUES ('q', 'u', '2', 5, 9)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> (no rows)
+SELECT payload, run_at, priority, expires_at, serial_key FROM alkstore_jobs ORDER BY job_id;
+--> 2|1000000008|2|1000000030|debounce=u
+
+-- [debounce] the call stores the options for retries
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+VALUES ('q', 'u', '1', 0, 4, 6, 7, 8)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+SELECT max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s FROM alkstore_jobs ORDER BY job_id;
+--> 4|6|7|8
+
+-- [debounce] max_delay_s caps the first delay, and a later call adds another job
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s) VALUES ('q', 'u', '1', '10', '9')
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+UPDATE test_clock SET now = now + 10;
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s) VALUES ('q', 'u', '2', 1, 9)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 2
+SELECT payload, run_at FROM alkstore_jobs ORDER BY job_id;
+--> 1|1000000009
+--> 2|1000000011
+
+-- [debounce] a call after the claim adds a job that waits
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '1', 0)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT job_id, attempt FROM alkstore_claimed;
+--> 1|1
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '2', 0)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 2
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT job_id, attempt FROM alkstore_claimed;
+--> (no rows)
+
+-- [debounce] the call returns its own job if an expired one sends a notice
+INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s, expires_s) VALUES ('q', 'u', '1', 0, 0, 1)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+UPDATE test_clock SET now = now + 2;
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '2', 0)
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 2
+SELECT queue, state FROM alkstore_jobs ORDER BY job_id;
+--> q|dead
+--> q|pending
+--> n|pending
+
+-- [debounce] a unique_key of over 246 bytes is hashed
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', printf('%.*c', 246, 'k'), '1', 0);
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', printf('%.*c', 247, 'k'), '1', 0);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, serial_key)
+VALUES ('q', printf('%.*c', 247, 'k'), '1', 0, 'debounce=000fab32699045dec6d48bd3418371ef19e75d41b47ae0fdf5140531fae13d00');
+SELECT length(serial_key), substr(serial_key, 1, 17) FROM alkstore_jobs ORDER BY job_id;
+--> 255|debounce=kkkkkkkk
+--> 73|debounce=000fab32
+
+-- [debounce] invalid arguments are rejected even if a job is waiting
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, serial_key) VALUES ('q', 'u', '1', 5, 'debounce=x')
+RETURNING (SELECT job_id FROM alkstore_debounced);
+--> 1
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '2', NULL);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '2', -1);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s) VALUES ('q', 'u', '2', 1, -1);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_attempts) VALUES ('q', 'u', '2', 1, 0);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, expires_s) VALUES ('q', 'u', '2', 1, 9);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, expires_s, max_delay_s) VALUES ('q', 'u', '2', 1, 9, 9);
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, serial_key) VALUES ('q', 'u', '2', 1, 's');
+--! AK003 invalid_option
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', NULL, '2', 1);
+--! AK001 invalid_name
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('__alkstore_q', 'u', '2', 1);
+--! AK001 invalid_name
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 'u', '{', 1);
+--! AK002 invalid_payload
+SELECT payload, serial_key FROM alkstore_jobs ORDER BY job_id;
+--> 1|debounce=x
