@@ -562,6 +562,7 @@ BEGIN
       ('enqueue_batch', '{enqueue}', 'claim_with_key_prefetch'),
       ('claim_with_key_prefetch', '{claim, claim_with_capacity}', 'claim_with_key_prefetch'),
       ('outbox_claim_with_key_prefetch', '{outbox_claim, outbox_claim_with_capacity}', 'outbox_claim_with_key_prefetch'),
+      ('claim_job', '{claim}', 'claim_job'),
       ('debounce', '{replace_job}', 'debounce')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]

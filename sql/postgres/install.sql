@@ -118,6 +118,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/discard.sql
 \ir queue/sweep_expired.sql
 \ir claim/next_due.sql
+\ir claim/claim_job.sql
 
 -- Locks and schedules
 \ir locks/tables.sql

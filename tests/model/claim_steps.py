@@ -7,7 +7,7 @@ from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS, dispatch
 from tests.model.job import Job
-from tests.model.machine_base import Handle, MachineBase
+from tests.model.machine_base import OUTBOX_QUEUE, Handle, MachineBase
 
 
 class ClaimSteps(MachineBase):
@@ -31,6 +31,23 @@ class ClaimSteps(MachineBase):
             )
         self.claims += [(queue, job.id, job.attempts) for job in taken]
         self.cancel_unordered(self.map_notices())
+
+    def claim_job(self, rng: Random) -> None:
+        queue, id = self.choose_queue(rng, "aB"), rng.randint(0, len(self.ids) + 1)
+        jobs = [job for job in self.model.live.values() if job.queue != OUTBOX_QUEUE]
+        if jobs and rng.random() < 0.9:
+            queue, id, _ = rng.choice(jobs).claim
+        if self.model.must_inherit(queue) and any(j.id == id and j.blocked for j in jobs):
+            return  # Only PostgreSQL might inherit the limits; see avoid_seeming_backlog.
+        self.log_step(f"claim job {id} of {queue}")
+        taken = self.model.claim_job(queue, id, "w1")
+        self.assert_agree(
+            [self.claim_row(job) for job in taken],
+            lambda driver: self.in_model_ids(
+                driver, driver.claim_job(queue, self.engine_id(driver, id), "w1")
+            ),
+        )
+        self.claims += [job.claim for job in taken]
 
     def avoid_own_notices(self, queue: str) -> None:
         """Keep a claim from adding a notice to its own queue, which it may or may not return."""

@@ -156,6 +156,10 @@ class Postgres(Driver, streams.Postgres):
         sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM {claim}(%s, %s, %s::bigint)"
         return self.run(sql, queue, worker_id, n)
 
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Row]:
+        sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM alkstore.claim_job(%s, %s::bigint, %s)"
+        return self.run(sql, queue, id, worker_id)
+
     def claim_with_capacity(
         self, queue: str, *arguments: Any, call: str = "claim_with_capacity"
     ) -> tuple[list[Row], str | None]:
@@ -414,6 +418,13 @@ class Sqlite(Driver, streams.Sqlite):
             "RETURNING (SELECT jobs FROM alkstore_claimed_json)"
         )
         return _claimed_rows(self.run(sql, queue, worker_id, n)[0][0])
+
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Row]:
+        sql = (
+            "INSERT INTO alkstore_claim_job(queue, job_id, worker_id) VALUES (?, ?, ?) "
+            "RETURNING (SELECT jobs FROM alkstore_claimed_json)"
+        )
+        return _claimed_rows(self.run(sql, queue, id, worker_id)[0][0])
 
     def claim_with_capacity(
         self, queue: str, *arguments: Any, call: str = "claim_with_capacity"

@@ -326,6 +326,17 @@ class Model(Streams):
         self.lease(taken, worker_id)
         return taken
 
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Job]:
+        job = self.live.get(id)
+        if job is None or job.queue != queue or not self.ready(job) or job.exhausted(self.now):
+            return []
+        if self.is_paused(queue) or self.allowances(queue, 1).get("shared_limit") == 0:
+            return []
+        self.inherit_limit(queue)
+        taken = [job] if all(self.allowances(queue, 1).values()) else []
+        self.lease(taken, worker_id)
+        return taken
+
     def claimable(self, queue: str) -> list[Job]:
         """Dead-letter jobs whose last attempt has lapsed, and return the ready jobs in order."""
         for job in self.queued(queue):

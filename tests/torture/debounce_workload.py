@@ -8,7 +8,7 @@ from __future__ import annotations
 import json
 import time
 
-from tests.model.drivers import CLAIM_COLUMNS
+from tests.model.drivers import CLAIM_COLUMNS, Row, Sqlite
 from tests.torture.base_actor import Actor
 from tests.torture.database import DEBOUNCED_QUEUE
 
@@ -45,12 +45,21 @@ class Debouncer(Actor):
 
         self.call("debounce", action, key=key, token=token)
 
+    def claim_newest(self) -> list[Row]:
+        """Claim by ID the job that producers are the most likely to be replacing."""
+        jobs = "alkstore_jobs" if isinstance(self.driver, Sqlite) else "alkstore.jobs"
+        [(id,)] = self.driver.run(
+            f"SELECT max(job_id) FROM {jobs} WHERE queue = '{DEBOUNCED_QUEUE}'"
+        )
+        return list(self.driver.claim_job(DEBOUNCED_QUEUE, id, self.journal.actor))
+
     def run_debounced(self) -> int:
         """Claim jobs, journal their tokens and ack them. Return how many there were."""
         rows = []
 
         def claim() -> list[str]:
-            rows.extend(self.driver.claim(DEBOUNCED_QUEUE, self.journal.actor, 7))
+            by_id = self.claim_newest() if self.rng.random() < 0.3 else []
+            rows.extend(by_id or self.driver.claim(DEBOUNCED_QUEUE, self.journal.actor, 7))
             return [json.loads(row[CLAIM_COLUMNS.index("payload")]) for row in rows]
 
         self.call("run_debounced", claim)

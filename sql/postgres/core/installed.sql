@@ -93,7 +93,7 @@ BEGIN
           _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants,
           _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _with_key, _write_receipt, ack, ack_batch,
           acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
-          claim_with_capacity, claim_with_key_prefetch, debounce, discard, enqueue, enqueue_batch, erase_tenant,
+          claim_job, claim_with_capacity, claim_with_key_prefetch, debounce, discard, enqueue, enqueue_batch, erase_tenant,
           extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent,
           get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat,
           is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,

@@ -171,6 +171,7 @@ BEGIN
       ('{0, 16, 0}', 'EXECUTE ON FUNCTION', 'enqueue_batch', '{enqueue}'),
       ('{0, 16, 0}', 'EXECUTE ON FUNCTION', 'claim_with_key_prefetch', '{claim, claim_with_capacity}'),
       ('{0, 16, 0}', 'EXECUTE ON FUNCTION', 'outbox_claim_with_key_prefetch', '{outbox_claim, outbox_claim_with_capacity}'),
+      ('{0, 18, 0}', 'EXECUTE ON FUNCTION', 'claim_job', '{claim}'),
       ('{0, 18, 0}', 'EXECUTE ON FUNCTION', 'debounce', '{replace_job}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])

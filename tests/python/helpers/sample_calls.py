@@ -62,6 +62,7 @@ _SAMPLES = [
     ),
     # A claim wakes the queue here because it dead-letters job 1, which frees its serial key.
     Sample("claim('q', 'holder')", "claim('q', 'holder', 100)", roles="worker", wakes="q"),
+    Sample(*(f"claim_job('q', {job}, 'holder')" for job in (10, 11, 12, 13)), roles="worker"),
     Sample("ack('q', 7, 1)", "ack('q', 4, 1)", roles="worker"),
     Sample("retry('q', 7, 1)", "retry('q', 4, 1)", roles="worker", wakes="q"),
     Sample(
@@ -227,6 +228,7 @@ VIEWS = {
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
+        "claim_job",
         "get_parent",
         "claim_with_capacity",
         "claim_with_key_prefetch",

@@ -49,6 +49,10 @@ CASES = {
         ACCEPTED.format("'{101, 102, 103}', '{1, 1, 1}', '{retry, retry, retry}'"),
     ),
     "settle_batch of a retry": ([JOBS, CLAIM], ACCEPTED.format("'{101}', '{1}', '{retry}'")),
+    "claim_job": (
+        [HISTORY, "set_limit('q', 2)", SERIAL],
+        "job_id, attempt FROM claim_job('q', 101, 'w')",
+    ),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
     "retry": ([JOBS, CLAIM], "retry('q', 101, 1)"),
