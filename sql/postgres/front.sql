@@ -563,7 +563,8 @@ BEGIN
       ('claim_with_key_prefetch', '{claim, claim_with_capacity}', 'claim_with_key_prefetch'),
       ('outbox_claim_with_key_prefetch', '{outbox_claim, outbox_claim_with_capacity}', 'outbox_claim_with_key_prefetch'),
       ('claim_job', '{claim}', 'claim_job'),
-      ('debounce', '{replace_job}', 'debounce')
+      ('debounce', '{replace_job}', 'debounce'),
+      ('_jobs_by_notice', '{claim}', '_jobs_by_notice')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

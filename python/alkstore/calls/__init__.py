@@ -161,6 +161,12 @@ class Calls(Protocol):
     def claim(self, queue: str, worker_id: str, n: int | None) -> Call[Rows]:
         """Return rows of CLAIM_COLUMNS. A large payload is replaced with an empty string."""
 
+    def claim_job(self, queue: str, job_id: int, worker_id: str) -> Call[Rows]:
+        """Return at most one row, as `claim` does."""
+
+    def notice_id(self, queue: str, dead_id: int) -> Call[int | None]:
+        """Return the ID of the notice in `queue` that reports a job that has just died."""
+
     def payload(self, queue: str, job_id: int) -> Call[str | None]:
         """Fetch one job's payload text, or None if the job no longer exists."""
 

@@ -198,7 +198,14 @@ def claim_jobs(
     store: CallExecutor[Tx], queue: str, worker_id: str, n: int | None, tx: object = None
 ) -> Call[list[JobHandle[Tx]]]:
     """Claim jobs with their payloads. A job whose payload cannot be read is retried later."""
-    sql, values, read, *_ = store._calls.claim(queue, worker_id, n)
+    return claim_handles(store, store._calls.claim(queue, worker_id, n), tx)
+
+
+def claim_handles(
+    store: CallExecutor[Tx], claim: Call[Rows], tx: object = None
+) -> Call[list[JobHandle[Tx]]]:
+    """Like `claim_jobs`, for any call that returns claimed rows."""
+    sql, values, read, *_ = claim
 
     def handles(rows: Rows) -> list[JobHandle[Tx]]:
         return to_handles(read(rows), store)

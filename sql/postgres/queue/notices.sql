@@ -43,6 +43,12 @@ BEGIN
   END IF;
 END $$;
 
+-- The ready notices, and the dead job that each reports. The Python package's inline mode finds a notice's ID here, so keep the view's
+-- name and columns. The CASE keeps a condition on dead_id from parsing the payloads of other jobs.
+CREATE OR REPLACE VIEW alkstore._jobs_by_notice AS
+SELECT j.queue, j.id AS job_id, CASE WHEN j.notice THEN (j.payload ->> 'job_id')::bigint END AS dead_id
+FROM alkstore._job j WHERE j.ready AND j.notice;
+
 CREATE OR REPLACE FUNCTION alkstore.is_notice(queue text, job_id bigint) RETURNS boolean
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off

@@ -192,6 +192,7 @@ VIEWS = {
     "_jobs_by_error": "viewer",
     "_jobs_by_expiry": "viewer",
     "_jobs_by_id": "viewer",
+    "_jobs_by_notice": "worker viewer",
     "_jobs_by_queue_death": "viewer",
     "_jobs_by_serial_key": "viewer",
     "_postponed_parents": "worker viewer",
@@ -229,6 +230,7 @@ VIEWS = {
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
         "claim_job",
+        "_jobs_by_notice",
         "get_parent",
         "claim_with_capacity",
         "claim_with_key_prefetch",

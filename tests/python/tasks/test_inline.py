@@ -13,7 +13,6 @@ import psycopg
 import pytest
 
 from alkstore import Fail, InvalidOption, Snooze
-from alkstore.taskcore.inline.direct import claim_ignoring_limits
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain, enqueued, use_database
 from tests.python.helpers.clock import Clock
@@ -97,19 +96,84 @@ def test_older_and_blocked_jobs_stay_in_the_queue(app, ran, note, caplog):
     assert drain(app) == 3
 
 
-@pytest.mark.parametrize("engine", ["sqlite"])
-def test_an_older_job_survives_a_slow_pass_over_the_backlog(app, note, installed_target):
+def count_calls(app, action):
+    engine = app.store._engine
+    with mock.patch.object(engine, "execute", wraps=engine.execute) as execute:
+        action()
+    return execute.call_count
+
+
+def test_older_jobs_are_not_claimed_and_cost_no_calls(app, ran, note):
+    queue = app.store.queue("default")
+    older = queue.enqueue_batch(range(200))
+    # enqueue, get_job, claim_job, heartbeat and ack
+    assert count_calls(app, lambda: note.enqueue("new")) == 5
+    assert ran == ["new"]
+    assert [(job.id, job.attempt) for job in queue.claim_batch("w", 300)] == [(n, 1) for n in older]
+
+
+def test_only_the_notice_of_the_calls_own_job_is_claimed(app, ran):
+    app.on_dead(notice_queue="alerts")(lambda dead: ran.append("dead"))
+    other, alerts = app.store.queue("other"), app.store.queue("alerts")
+    other.set_dead_notice("alerts")
+
+    @app.task
+    def broken():
+        alerts.enqueue({"job_id": "not a number"})
+        other.enqueue(0)
+        other.claim_one("w").fail()
+        raise Fail
+
+    broken.enqueue()
+    assert (ran, [job.attempt for job in alerts.claim_batch("w", 9)]) == (["dead"], [1, 1])
+
+
+def test_a_role_needs_only_the_grants_of_a_producer_and_worker(roles, ran):
+    for url in (roles.pg_url, roles.create("producer", "worker")):  # the owner stores the settings
+        with closing(App(url, inline=True, inline_raises=False)) as app:
+            app.on_dead(lambda dead: ran.append("dead"))
+            app.task(lambda: 1 / 0, name="broken").enqueue()
+    assert ran == ["dead"] * 2
+
+
+def test_a_task_can_outlast_its_visibility_timeout(app, ran, installed_target):
     clock, queue = Clock(installed_target), app.store.queue("default")
-    old = app.store.queue("default", max_attempts=1, visibility_timeout_s=5).enqueue({})
 
-    def claim_slowly(*args):
-        clock.advance(10)
-        return claim_ignoring_limits(*args)
+    @app.task
+    def slow():
+        clock.advance(3600)
+        ran.append(queue.claim_one("another worker"))
 
-    with mock.patch("alkstore.taskcore.inline.jobs.claim_ignoring_limits", claim_slowly):
-        note.enqueue("new")
-    job = queue.get_job(old)
-    assert (job.state, job.attempts - job.released) == ("pending", 0)
+    assert queue.get_job(slow.enqueue()) is None
+    assert ran == [None]
+
+
+def test_the_jobs_of_a_call_run_in_claim_order(app, ran, note, installed_target):
+    Clock(installed_target)
+    calls = [
+        note.using(delay_s=60, priority=9).prepare("delayed"),
+        note.after([note.prepare("child")]).prepare("parent"),
+        note.using(serial_key="k").prepare("first of key"),
+        note.prepare("plain"),
+        note.using(serial_key="k", priority=2).prepare("second of key"),
+        note.using(priority=-1).prepare("low"),
+        note.using(priority=1).prepare("high"),
+    ]
+    note.after(calls).enqueue("end")
+    assert ran == [
+        *("high", "first of key", "second of key", "plain"),
+        *("child", "parent", "low", "delayed", "end"),
+    ]
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+@pytest.mark.parametrize("options", [{}, {"delay_s": 60}, {"serial_key": "k"}])
+def test_the_calls_for_a_batch_grow_linearly(app, note, options):
+    def calls(n):
+        parents = [note.after([note.using(**options).prepare(0)]).prepare(0) for _ in range(n)]
+        return count_calls(app, lambda: note.after(parents).enqueue(0))
+
+    assert calls(30) <= 3 * calls(10)
 
 
 def test_tasks_enqueue_other_tasks(app, ran, note):

@@ -7,7 +7,7 @@ from functools import partial
 from typing import Any
 
 from ...calls.arguments import error_text, split_tenant, tenant_prefix
-from ...consume.claimed_job import ClaimedJob, claim_jobs
+from ...consume.claimed_job import ClaimedJob, claim_handles
 from ...engines.interface import BaseStore
 from ...job import JobHandle, Limit, check_result
 from ...store import Store
@@ -17,10 +17,15 @@ from ...worker.lifespan import LifespanScope
 from ...worker.outcomes import outcome_of, outcome_without_lifespan
 
 
-def claim_ignoring_limits(store: Store, queue: str, worker_id: str) -> list[JobHandle[Any]]:
-    """Claim at most one job."""
+def claim_ignoring_limits(
+    store: Store, queue: str, worker_id: str, job_id: int | None = None
+) -> list[JobHandle[Any]]:
+    """Claim the job with this ID, or else the next one. Returns at most one job."""
     calls = store._calls
-    claim = partial(claim_jobs, store, queue, worker_id, 1)
+    if job_id is None:
+        claim = partial(claim_handles, store, calls.claim(queue, worker_id, 1))
+    else:
+        claim = partial(claim_handles, store, calls.claim_job(queue, job_id, worker_id))
     jobs: list[JobHandle[Any]] = store._execute(claim)
     base, tenant = split_tenant(queue)
     if jobs or {queue, base}.isdisjoint(store._execute(calls.limited_backlogs)):

@@ -74,7 +74,7 @@ SELECT is(
     UNION ALL
     SELECT 'scheduler SELECT relation ' || v FROM unnest('{locks,planned_runs,schedule_details,schedule_status,schedules}'::text[]) v
     UNION ALL
-    SELECT 'worker SELECT relation ' || v FROM unnest('{_postponed_parents,child_jobs,limit_usage,limits,queue_settings,shared_limits}'::text[]) v
+    SELECT 'worker SELECT relation ' || v FROM unnest('{_jobs_by_notice,_postponed_parents,child_jobs,limit_usage,limits,queue_settings,shared_limits}'::text[]) v
     UNION ALL
     SELECT 'producer SELECT relation child_jobs'
     UNION ALL
