@@ -28,8 +28,8 @@ POSTGRES = {
         "j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at > moment)\n",
     ),
     "heartbeat extends from the old deadline": (
-        "claim_expires_at = to_timestamp(date_part('epoch', moment)",
-        "claim_expires_at = to_timestamp(date_part('epoch', claim_expires_at)",
+        "SET\n    claim_expires_at = to_timestamp(date_part('epoch', moment)",
+        "SET\n    claim_expires_at = to_timestamp(date_part('epoch', claim_expires_at)",
     ),
     "a suspected poison job is claimed with others": (
         "j.max_attempts - j.attempts + j.released = 1 AS alone,",
