@@ -113,10 +113,12 @@ SET LOCAL client_min_messages = warning;
 \ir batches/cancel_batch.sql
 \ir queue/reschedule.sql
 \ir queue/replace_job.sql
+\ir queue/debounce.sql
 \ir queue/revive.sql
 \ir queue/discard.sql
 \ir queue/sweep_expired.sql
 \ir claim/next_due.sql
+\ir claim/claim_job.sql
 
 -- Locks and schedules
 \ir locks/tables.sql

@@ -95,10 +95,12 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/batches/cancel_batch.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
+.read sql/sqlite/queue/debounce.sql
 .read sql/sqlite/queue/revive.sql
 .read sql/sqlite/queue/discard.sql
 .read sql/sqlite/queue/sweep_expired.sql
 .read sql/sqlite/claim/next_due.sql
+.read sql/sqlite/claim/claim_job.sql
 .read sql/sqlite/tenants/tenants.sql
 
 -- Named locks and schedules

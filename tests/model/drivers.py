@@ -156,6 +156,10 @@ class Postgres(Driver, streams.Postgres):
         sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM {claim}(%s, %s, %s::bigint)"
         return self.run(sql, queue, worker_id, n)
 
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Row]:
+        sql = f"SELECT {_as_numbers(CLAIM_COLUMNS)} FROM alkstore.claim_job(%s, %s::bigint, %s)"
+        return self.run(sql, queue, id, worker_id)
+
     def claim_with_capacity(
         self, queue: str, *arguments: Any, call: str = "claim_with_capacity"
     ) -> tuple[list[Row], str | None]:
@@ -262,6 +266,11 @@ class Postgres(Driver, streams.Postgres):
     def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
         sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
         return bool(self.run(sql, queue, key, payload, *delays)[0][0])
+
+    def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
+        names = ", ".join(map(self._option, options))
+        sql = f"SELECT alkstore.debounce(%s, payload => %s::text, {names})"
+        return self.run(sql, queue, payload, *options.values())[0][0]
 
     def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
         sql = "SELECT alkstore.add_children(%s, %s::bigint, %s, %s::bigint[])"
@@ -410,6 +419,13 @@ class Sqlite(Driver, streams.Sqlite):
         )
         return _claimed_rows(self.run(sql, queue, worker_id, n)[0][0])
 
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Row]:
+        sql = (
+            "INSERT INTO alkstore_claim_job(queue, job_id, worker_id) VALUES (?, ?, ?) "
+            "RETURNING (SELECT jobs FROM alkstore_claimed_json)"
+        )
+        return _claimed_rows(self.run(sql, queue, id, worker_id)[0][0])
+
     def claim_with_capacity(
         self, queue: str, *arguments: Any, call: str = "claim_with_capacity"
     ) -> tuple[list[Row], str | None]:
@@ -541,6 +557,13 @@ class Sqlite(Driver, streams.Sqlite):
             "VALUES (?, ?, ?, ?, ?) RETURNING queue"
         )
         return bool(self.run(sql, queue, key, payload, *delays))
+
+    def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
+        sql = f"""
+            INSERT INTO alkstore_debounce(queue, payload, {", ".join(options)})
+            VALUES (?, ?{", ?" * len(options)}) RETURNING (SELECT job_id FROM alkstore_debounced)"""
+        rows = self.run(sql, queue, payload, *options.values())
+        return rows[0][0] if rows else None
 
     def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
         sql = (

@@ -285,6 +285,14 @@ class Model(Streams):
         job.payload = payload
         return True
 
+    def debounce(
+        self, queue: str, payload: str, delay_s: int, max_delay_s: int, **options: Any
+    ) -> int | None:
+        if self.replace_job(queue, options["unique_key"], payload, delay_s, max_delay_s):
+            return None
+        options["serial_key"] = options["serial_key"] or f"debounce={options['unique_key']}"
+        return self.enqueue(queue, payload, delay_s=min(delay_s, max_delay_s), **options)
+
     def move_to(self, job: Job, run_at: int) -> None:
         can_wait = job.is_debounced or (job.serial_key is None and not self.awaits_child(job))
         if run_at > self.now and not can_wait:
@@ -315,6 +323,17 @@ class Model(Streams):
             suspected_poison := [i for i, job in enumerate(taken) if job.suspected_poison(self.now)]
         ):
             taken = taken[: max(suspected_poison[0], 1)]
+        self.lease(taken, worker_id)
+        return taken
+
+    def claim_job(self, queue: str, id: int, worker_id: str) -> list[Job]:
+        job = self.live.get(id)
+        if job is None or job.queue != queue or not self.ready(job) or job.exhausted(self.now):
+            return []
+        if self.is_paused(queue) or self.allowances(queue, 1).get("shared_limit") == 0:
+            return []
+        self.inherit_limit(queue)
+        taken = [job] if all(self.allowances(queue, 1).values()) else []
         self.lease(taken, worker_id)
         return taken
 

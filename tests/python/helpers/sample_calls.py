@@ -62,6 +62,7 @@ _SAMPLES = [
     ),
     # A claim wakes the queue here because it dead-letters job 1, which frees its serial key.
     Sample("claim('q', 'holder')", "claim('q', 'holder', 100)", roles="worker", wakes="q"),
+    Sample(*(f"claim_job('q', {job}, 'holder')" for job in (10, 11, 12, 13)), roles="worker"),
     Sample("ack('q', 7, 1)", "ack('q', 4, 1)", roles="worker"),
     Sample("retry('q', 7, 1)", "retry('q', 4, 1)", roles="worker", wakes="q"),
     Sample(
@@ -106,6 +107,9 @@ _SAMPLES = [
         "replace_job('q', 'u', '0', 0, 0)",
         roles="producer",
         wakes="q",
+    ),
+    Sample(
+        "debounce('q', 'u', '0', 60)", "debounce('q', 'v', '0', 0)", roles="producer", wakes="q"
     ),
     Sample("add_children('q', 10, 'q', '{11, 12, 13}')", roles="producer"),
     Sample("cancel_batch('q', 4)", roles="application", wakes="q"),
@@ -188,6 +192,7 @@ VIEWS = {
     "_jobs_by_error": "viewer",
     "_jobs_by_expiry": "viewer",
     "_jobs_by_id": "viewer",
+    "_jobs_by_notice": "worker viewer",
     "_jobs_by_queue_death": "viewer",
     "_jobs_by_serial_key": "viewer",
     "_postponed_parents": "worker viewer",
@@ -224,6 +229,8 @@ VIEWS = {
 # What a role that was granted one object of 0.8.1 by hand gains in an upgrade.
 GAINED_BY_HAND = {
     "FUNCTION alkstore.claim": {
+        "claim_job",
+        "_jobs_by_notice",
         "get_parent",
         "claim_with_capacity",
         "claim_with_key_prefetch",
