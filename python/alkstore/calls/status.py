@@ -1,15 +1,28 @@
 """What a program can learn about a job or a queue without claiming anything."""
 
+import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
 from typing import Any, Generic, NamedTuple, TypeVar
 
 from ..errors import InvalidPayload
+from . import Call, Calls, Rows
 from .arguments import RawJson
 from .rows import BATCH_COLUMNS, decode_payload, to_datetime
 
 R_co = TypeVar("R_co", covariant=True)
+
+_POSTGRES_PAYLOADS = """
+    SELECT h.job_id, convert_to(h.payload::text, 'UTF8')
+    FROM (SELECT json_array_elements($1::text::json) AS job LIMIT (SELECT NULL::bigint)) j,
+        alkstore.get_history(j.job ->> 1, (j.job ->> 0)::bigint) h
+    WHERE h.outcome = 'done'"""
+_SQLITE_PAYLOADS = """
+    SELECT j.value ->> 0, (
+        SELECT CAST(payload AS BLOB) FROM alkstore_job_history
+        WHERE job_id = j.value ->> 0 AND +outcome = 'done')
+    FROM json_each(?) j"""
 
 
 @dataclass(frozen=True)
@@ -106,6 +119,12 @@ def to_status(row: Sequence[Any]) -> Status[Any]:
 
 def to_child_result(row: Sequence[Any]) -> ChildResult:
     return ChildResult(row[0], row[1], json_value(row[2]), row[3])
+
+
+def child_payloads(calls: Calls, children: Sequence[ChildResult]) -> Call[Rows]:
+    """Read the history of acked children, as rows of the job ID and the payload's bytes or None."""
+    sql = _SQLITE_PAYLOADS if calls.SINGLE_WRITER else _POSTGRES_PAYLOADS
+    return Call(sql, (json.dumps([child[:2] for child in children]),), list)
 
 
 def json_value(text: str | None) -> Any:

@@ -8,6 +8,8 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager, suppress
 from dataclasses import fields
 from datetime import datetime
+from functools import partial
+from threading import Lock
 from traceback import format_exception
 from typing import Any, TypeVar, cast
 
@@ -15,16 +17,11 @@ from django.conf import settings
 from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
-from ..job import Fail, JobHandle, JobRecord, Retry, Snooze, check_result
+from ..job import Fail, JobHandle, JobRecord, Retry, Snooze
 from ..taskcore.declarations import call_signature
-from ..taskcore.execution.attempts import (
-    attempt,
-    attempt_context,
-    raise_if_stopped,
-    task_name,
-    unknown_task,
-    wait_for_deploy,
-)
+from ..taskcore.execution.attempts import unknown_task, wait_for_deploy
+from ..taskcore.execution.results import AttemptResult
+from ..taskcore.execution.steps import Steps
 from .connections import overwrite
 from .declarations import declared_middleware, declared_task
 from .framework import (
@@ -44,10 +41,12 @@ from .signals import send_finished, send_started
 
 T = TypeVar("T")
 
+_reporting = Lock()
+
 
 def find_task(job: JobHandle[Any]) -> Any:
-    """Return the task as enqueued. Raises Fail if malformed, and Snooze or Retry if unknown."""
-    name = task_name(job)
+    """Return the task as enqueued. Raises Snooze or Retry if unknown."""
+    name = job.payload["task"]
     try:
         declared = declared_task(name)
     except Exception as error:
@@ -84,49 +83,50 @@ def copy_task(task: T, **changes: Any) -> T:
     return copy
 
 
-def execute(task: Any, job: JobHandle[Any], call: Callable[..., Any]) -> None:
-    """Make one attempt. `call` takes the task's arguments and runs its function to the end."""
-    result = running_result(task, job, timezone.now())
-    if job._is_in_test:
-        vars(job)["_task_result"] = result
-    name = getattr(task, "stored_name", None) or job.payload["task"]
+def execute(task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
+    """Make one attempt. `function` takes the task's arguments and runs it to the end."""
     join_transactions(job)
-    kept, value = ReturnValue(task, job), None
+    with default_locale(), using_lifespan_loop():
+        _DjangoSteps(task, job, function).run(job)
 
-    def run() -> None:
-        nonlocal value
-        args = [TaskContext(task_result=result)] if task.takes_context else []
-        args += result.args
-        try:
-            returned = call(*args, **result.kwargs)
-        except TypeError as error:
-            is_refused = _refused_arguments(task.func, args, result.kwargs, error)
-            if is_refused and (snooze := wait_for_deploy(job, str(error))):
-                raise snooze from None
-            raise
-        finally:
-            raise_if_stopped(job)
-        check_result(returned)
-        kept.returned(value := returned)
 
-    retry_on = getattr(task, "retry_on", None)
-    with attempt(name, job, retry_on), default_locale(), using_lifespan_loop():
-        try:
-            try:
-                send_started(type(task.get_backend()), result)
-                run_inside(declared_middleware(), attempt_context(name, job), run)
-            finally:
-                raise_if_stopped(job)  # middleware cannot change this outcome
-            kept.store(job)
-        except Snooze:
-            raise  # the task has neither failed nor finished
-        except BaseException as error:
-            finish_attempt(job, result, error)
-            raise
-        with suppress(Exception):  # receivers also get a value that is not valid JSON
-            value = normalize_json(value)
-        overwrite(result, _return_value=value)
-        finish_attempt(job, result, None)
+class _DjangoSteps(Steps):
+    """Adds Django's signals to one attempt, and keeps sync middleware in the task's thread."""
+
+    def __init__(self, task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
+        self._result = running_result(task, job, timezone.now())
+        if job._is_in_test:
+            job._state.task_result = self._result
+        super().__init__(
+            getattr(task, "stored_name", None) or job.payload["task"],
+            partial(_call, task, function, self._result),
+            declared_middleware(),
+            getattr(task, "retry_on", None),
+            partial(ReturnValue, task),
+            on_start=partial(send_started, type(task.get_backend()), self._result),
+        )
+
+    def _call_in_middleware(self, job: JobHandle[Any], result: AttemptResult | None) -> None:
+        run_inside(self.middleware, self._context(job), partial(self._call, job, result))
+
+    def _report(self, job: JobHandle[Any], error: BaseException | None, started_at: float) -> None:
+        if not isinstance(error, Snooze):  # then the task has neither failed nor finished
+            finish_attempt(job, self._result, error)
+        super()._report(job, error, started_at)
+
+
+def _call(task: Any, function: Callable[..., Any], result: TaskResult, job: JobHandle[Any]) -> Any:
+    args = [TaskContext(task_result=result)] if task.takes_context else []
+    args += result.args
+    try:
+        value = function(*args, **result.kwargs)
+    except TypeError as error:
+        is_refused = _refused_arguments(task.func, args, result.kwargs, error)
+        if is_refused and (snooze := wait_for_deploy(job, str(error))):
+            raise snooze from None
+        raise
+    overwrite(result, _return_value=value)
+    return value
 
 
 def running_result(
@@ -189,9 +189,13 @@ def new_result(
 
 def finish_attempt(job: JobHandle[Any], result: TaskResult, error: BaseException | None) -> None:
     """Send task_finished once, although an overdue thread and the worker both report its end."""
-    if vars(job).setdefault("_finished_by", this_call := object()) is not this_call:
-        return
+    with _reporting:
+        if job._state.is_reported:
+            return
+        job._state.is_reported = True
     if error is None:
+        with suppress(Exception):  # receivers also get a value that is not valid JSON
+            overwrite(result, _return_value=normalize_json(result._return_value))
         overwrite(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
         send_finished(type(result.task.get_backend()), result)
     else:
@@ -202,10 +206,10 @@ def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
     """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
     from ..worker.interrupted import JobInterrupted  # producers do not load the worker
 
-    retried: tuple[type[BaseException], ...] = (Retry, *(job._retry_on or ()))
-    if isinstance(error, retried) and not isinstance(error, Fail) and job._timeout is None:
+    retried: tuple[type[BaseException], ...] = (Retry, *(job._state.retry_on or ()))
+    if isinstance(error, retried) and not isinstance(error, Fail) and job._state.timeout is None:
         return job.counted_attempt < job.max_attempts
-    is_cancelled = isinstance(error, CancelledError) and "_is_stopped" in vars(job)
+    is_cancelled = isinstance(error, CancelledError) and job._state.is_cancelled
     return is_cancelled or isinstance(error, JobInterrupted)
 
 

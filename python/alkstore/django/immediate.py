@@ -6,6 +6,7 @@ import asyncio
 import json
 import sys
 from collections.abc import Callable
+from contextvars import Token
 from datetime import UTC, datetime
 from typing import Any, cast
 
@@ -26,11 +27,13 @@ def _returning(make: Callable[[], object]) -> Any:
 
 
 def _set_progress(job: JobHandle[Any], value: Any, *, tx: object = None) -> Any:
-    vars(job)["_progress"] = value
+    job._state.progress = value
     return _reply(True)
 
 
 class _StandIn(JobHandle[Any]):
+    token: Token[JobHandle[Any]]
+    _is_in_test = True
     ack = retry = release = fail = heartbeat = set_result = _returning(lambda: True)
     children = child_results = _returning(list)
     parent_id = _returning(lambda: None)
@@ -38,7 +41,7 @@ class _StandIn(JobHandle[Any]):
 
     @property
     def progress(self) -> Any:
-        return _reply(vars(self).get("_progress"))
+        return _reply(self._state.progress)
 
 
 def connect() -> None:
@@ -74,9 +77,9 @@ def _started(sender: Any, task_result: Any, **_: Any) -> None:
         serial_key=getattr(task, "serial_key", None),
         _store=cast(Any, None),
     )
-    vars(job).update(_is_in_test=True, _task_result=task_result, _token=_current_job.set(job))
+    job._state.task_result, job.token = task_result, _current_job.set(job)
 
 
 def _finished(task_result: Any, **_: Any) -> None:
-    if isinstance(job := running_job(), _StandIn) and vars(job)["_task_result"] is task_result:
-        _current_job.reset(vars(job)["_token"])
+    if isinstance(job := running_job(), _StandIn) and job._state.task_result is task_result:
+        _current_job.reset(job.token)

@@ -15,15 +15,15 @@ from django.db import DatabaseError, connections, transaction
 from ..calls import Operation
 from ..job import JobHandle
 from ..taskcore.deploy.settings import QueueSettings
-from ..taskcore.execution.dead_jobs import is_notice
+from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks
-from ..taskcore.schedules.periodic import is_timer_job
 from ..worker import Route
 from . import store
 from .connections import overwrite
 from .database import DjangoStore
 from .declarations import declared_task, import_tasks_modules
 from .lifespans import project_lifespan
+from .routes import DIRECT_TASK, direct_route
 
 _OUTCOME = (
     "status",
@@ -37,15 +37,13 @@ _OUTCOME = (
 
 
 @cache
-def inline_mode(
-    run: Callable[[JobHandle[Any]], None], settings: Callable[[], QueueSettings]
-) -> Inline:
+def inline_mode(settings: Callable[[], QueueSettings]) -> Inline:
     """Return the instance that all threads and backends share."""
     import_tasks_modules()  # one of them may declare the hook
-    route = Route(partial(run_here, run))
 
     def describe() -> Tasks:
         declared = settings()
+        route = Route(partial(run_here, declared))
         return Tasks(lambda job: route, declared.results.values(), declared, project_lifespan())
 
     return Inline(SimpleNamespace(store=lambda tx: store), describe, raises=True)
@@ -54,18 +52,19 @@ def inline_mode(
 def update_results(results: list[Any], attempts: dict[int, JobHandle[Any]]) -> None:
     """Give the results of an enqueue call the outcomes of their last attempts."""
     for result in results:
-        last = getattr(attempts.get(int(result.id)), "_task_result", None)
+        last = job._state.task_result if (job := attempts.get(int(result.id))) else None
         if last is not None and last.is_finished:
             overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
 
 
-def run_here(run: Callable[[JobHandle[Any]], None], job: JobHandle[Any]) -> None:
-    if not (is_timer_job(job) or is_notice(job)):
+def run_here(settings: QueueSettings, job: JobHandle[Any]) -> None:
+    route = direct_route(settings, job)
+    if route.handler is DIRECT_TASK.handler:
         declared_task(job.payload["task"])  # a worker would only retry this, but a test should fail
-    if not is_timer_job(job):
+    if route is not TIMER_ROUTE:
         job._bind(_JobStore())
     with savepoints():
-        run(job)
+        route.handler(job)
 
 
 class _JobStore(DjangoStore):

@@ -17,11 +17,7 @@ from ..loops import new_event_loop, replaces_default_loop
 
 def to_sync(function: Callable[..., Any]) -> Callable[..., Any]:
     """Like `async_to_sync`, but if the call needs a new loop, psycopg can use that on Windows."""
-    return providing_loop(async_to_sync(function))
-
-
-def providing_loop(call: Callable[..., Any]) -> Callable[..., Any]:
-    """Do the same for a function that calls `async_to_sync` itself."""
+    call = async_to_sync(function)
     return _in_own_loop()(call) if replaces_default_loop() else call
 
 

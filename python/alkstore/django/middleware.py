@@ -43,9 +43,7 @@ def run_inside(
 async def _run_inside_async(
     manager: AbstractAsyncContextManager[object], job: Any, inner: Callable[[], None]
 ) -> None:
-    store = awaited = job and job._store
-    if job and (isinstance(store, JoiningStore) or store is store._sync_store):
-        awaited = _AwaitedStore(store)
+    store = job and job._store
 
     def run() -> BaseException | None:
         try:
@@ -55,10 +53,17 @@ async def _run_inside_async(
             return error
         return None
 
-    with _bound(job, awaited):
+    with awaited_methods(job):
         async with manager:
             if (error := await sync_to_async(run)()) is not None:
                 raise error
+
+
+def awaited_methods(job: Any) -> AbstractContextManager[None]:
+    """Make the methods of a job async in a block."""
+    store = job and job._store
+    is_sync = job and (isinstance(store, JoiningStore) or store is store._sync_store)
+    return _bound(job, _AwaitedStore(store) if is_sync else store)
 
 
 @contextmanager

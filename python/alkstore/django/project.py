@@ -2,15 +2,10 @@
 
 from __future__ import annotations
 
-import asyncio
-import inspect
 import logging
 import pickle
-import sys
-from collections.abc import Callable, Sequence
-from concurrent.futures import Future, ThreadPoolExecutor
+from collections.abc import Sequence
 from contextlib import ExitStack, suppress
-from contextvars import copy_context
 from dataclasses import replace
 from functools import partial
 from typing import Any
@@ -21,57 +16,30 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
-from ..engines.adapters import SQLITE
-from ..job import JobHandle, is_async
 from ..runner.options import Options
 from ..store import Store, open
 from ..target import display_name
 from ..taskcore.deploy.description import Application
 from ..taskcore.deploy.grants import naming_grants
 from ..taskcore.deploy.settings import SignalNotices
-from ..taskcore.execution.attempts import call_timeout_s
-from ..taskcore.execution.dead_jobs import hook_function, is_notice
-from ..taskcore.execution.middleware import is_async_middleware
-from ..taskcore.execution.threads import call_sync
-from ..taskcore.schedules.periodic import is_timer_job, run_timer_job
-from ..worker import Route
 from ..worker.loggers import escape_loggers
 from . import store
-from .database import alias, fresh_connections, target
-from .declarations import (
-    declared_lifespans,
-    declared_limits,
-    declared_middleware,
-    import_tasks_modules,
-)
-from .execution import execute, find_task
+from .database import alias, target
+from .declarations import declared_limits, declared_middleware, import_tasks_modules
 from .lifespans import project_lifespan
-from .loops import to_sync
-from .producer import name_of
+from .routes import router
 from .signals import has_finished_receivers
-from .sqlite3.pool import close_idle, reuse_connections
+from .sqlite3.pool import close_idle
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
-from .unfinished import (
-    SIGNAL_QUEUE,
-    execute_hook,
-    report_killed,
-    report_notice,
-    report_overdue,
-    wait_for_reports,
-)
+from .unfinished import SIGNAL_QUEUE, report_killed, report_overdue, wait_for_reports
 
 log = logging.getLogger("alkstore")
 
 # Django logs the exceptions of tasks and receivers. This filter must follow the one in `signals`.
 escape_loggers("django.tasks", "django_tasks", "django.dispatch")
 
-_Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
-
 _SCHEDULE_OWNER = "django"
 _DEFAULT_POOL_SIZE = 4  # psycopg_pool's min_size, which is also the default of max_size
-
-# The worker limits the concurrency. Threads are reused so that their connections can persist.
-_threads = ThreadPoolExecutor(sys.maxsize, "async task")
 
 
 class Loader:
@@ -92,7 +60,7 @@ class Loader:
         self._cleanup.callback(close_idle)
         self._cleanup.callback(wait_for_reports)
         if self._options.processes:
-            application = application._replace(route=partial(route, report=report_killed))
+            application = application._replace(route=router(declared_settings, report_killed))
         return application._replace(database=display_name(database), limits=limits)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -114,7 +82,7 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
     if declared.hook is None:
         is_wanted = any(has_finished_receivers(type(backend)) for backend in backends())
         declared = replace(declared, signal_notices=SignalNotices(SIGNAL_QUEUE, is_wanted))
-    lifespan = project_lifespan()
+    lifespan, route = project_lifespan(), router(declared_settings, report_overdue)
     return Application(
         _SCHEDULE_OWNER, store, names, route, periodic, lifespan=lifespan, settings=declared
     )
@@ -162,81 +130,3 @@ def _load_in_child(
         django.setup()
     import_tasks_modules()
     return _describe(store, selected)  # a child needs only the handlers, so it opens no store
-
-
-def route(job: JobHandle[Any], report: Callable[..., None] = report_overdue) -> Route:
-    if is_timer_job(job):
-        return Route(run_timer_job)._named("(timer)")
-    if is_notice(job):
-        if job.queue == SIGNAL_QUEUE and declared_settings.hook is None:
-            return Route(report_notice)._named("(task_finished)")
-        hook = hook_function(declared_settings.hook, job)
-        run = partial(_run_async if is_async(hook) else _run, execute_hook, hook)
-        return Route(run)._named("(on_dead)")
-    task = find_task(job)
-    found = Route(_handler_of(task), call_timeout_s(job) or getattr(task, "timeout_s", None))
-    found._on_killed = partial(report, task)
-    return found._named(name_of(task))
-
-
-def _handler_of(task: Any) -> Callable[[JobHandle[Any]], Any]:
-    if inspect.iscoroutinefunction(task.func):
-        return partial(_run_async, partial(execute, task), task.func)
-    run = partial(_run, partial(execute, task), task.call)
-    if any(map(is_async_middleware, declared_middleware())) and declared_lifespans():
-        return partial(_run_beside_loop, run)
-    return run
-
-
-async def _run_beside_loop(run: Callable[[JobHandle[Any]], None], job: JobHandle[Any]) -> None:
-    """In a child process, the loop of the lifespans runs only during async handlers."""
-    await call_sync(partial(run, job), job)
-
-
-def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
-    if not job._is_in_test:  # otherwise the thread and its connections are the caller's
-        _reuse_sqlite_connections()
-    with fresh_connections():
-        execute(job, call)
-
-
-def _reuse_sqlite_connections() -> None:
-    """Keep the connections to alkstore's file that Django would close after every task."""
-    own = connections[alias()]
-    if own.vendor == SQLITE:
-        for name, database in connections.settings.items():
-            is_same = str(database["NAME"]) == str(own.settings_dict["NAME"])
-            if is_same and database["CONN_MAX_AGE"] == 0 and connections[name].vendor == SQLITE:
-                reuse_connections(connections[name])
-
-
-async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
-    """Run an async task as `Task.call` does, and pass the worker's cancellation on to it.
-
-    The task gets a thread for its ORM calls. As a plain async handler, it would share one thread
-    and one connection with all others. It also gets its own event loop, unless a lifespan is async.
-    """
-    stop: Future[None] = Future()  # cancelling it cancels the task
-
-    async def call(*args: Any, **kwargs: Any) -> Any:
-        stopped, running = asyncio.wrap_future(stop), asyncio.current_task()
-        assert running is not None
-
-        def cancel(_: object) -> None:
-            running.cancel()
-
-        stopped.add_done_callback(cancel)
-        try:
-            return await function(*args, **kwargs)
-        finally:
-            stopped.remove_done_callback(cancel)
-            stopped.cancel()  # detaches it from this loop, which is about to close
-
-    run = partial(copy_context().run, _run, execute, to_sync(call), job)
-    finished = asyncio.wrap_future(_threads.submit(run))
-    try:
-        await asyncio.shield(finished)
-    except asyncio.CancelledError:
-        vars(job)["_is_stopped"] = True
-        stop.cancel()
-        await finished

@@ -10,6 +10,7 @@ from time import monotonic
 from typing import Any, cast
 from weakref import WeakKeyDictionary
 
+from ..calls.arguments import payload_text
 from ..job import JobHandle
 from ..taskcore.execution.results import AttemptResult
 from .framework import normalize_json
@@ -42,9 +43,9 @@ class ReturnValue(AttemptResult):
     def __init__(self, task: Any, job: JobHandle[Any]) -> None:
         self._name = job.payload["task"]
         self._keep: bool | None = getattr(task, "keep_result", None)
-        super().__init__(job, self._name, _JsonCodec())
+        super().__init__(self._name, _JsonCodec(), job)
         if not self._keep:
-            vars(job)["_encode_result"] = self._encode_explicit
+            job._state.encode_result = self._encode_explicit
         if job.run_at != job.created_at and _has_history(job):
             # The history has only run_at. An empty result keeps created_at, however the job ends.
             with suppress(Exception):
@@ -62,7 +63,7 @@ class ReturnValue(AttemptResult):
         self._value = None  # the job may wait a long time for its ack
 
     def _encode_explicit(self, value: Any) -> Any:
-        encoded = JobHandle._encode_result(value)
+        encoded = payload_text(value), None
         self._keep = False
         return encoded
 

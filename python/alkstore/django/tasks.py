@@ -12,19 +12,13 @@ from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 
 from ..calls.arguments import Duration
-from ..job import JobHandle, is_async
+from ..job import JobHandle
 from ..taskcore.declarations import check_keep_result, check_periodic_call, exception_classes
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.enqueue.continuation import Continuation
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.execution.attempts import current_job
-from ..taskcore.execution.dead_jobs import (
-    OMITTED,
-    DeadJob,
-    dead_hook,
-    hook_function,
-    is_notice,
-)
+from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..taskcore.execution.middleware import TaskContext
 from ..taskcore.schedules.calendars import Cron, Daily, Schedule, validate_schedule
 from ..taskcore.schedules.keyed_schedules import TaskSchedule
@@ -32,12 +26,9 @@ from ..taskcore.schedules.schedule_rows import PeriodicTask
 from . import immediate, results
 from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
-from .execution import execute, find_task
 from .framework import Task, TaskResult, is_task, task_backends
-from .loops import providing_loop, to_sync
 from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
 from .task_class import AlkstoreTask, Batch, given
-from .unfinished import execute_hook
 
 __all__ = [
     "AlkstoreBackend",
@@ -251,7 +242,7 @@ class InlineBackend(AlkstoreBackend):
     def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
         from .inline import inline_mode, update_results  # other producers do not load the worker
 
-        update_results(results, inline_mode(run, queue_settings).run(jobs, raises=self._raises))
+        update_results(results, inline_mode(queue_settings).run(jobs, raises=self._raises))
 
 
 def backends() -> list[AlkstoreBackend]:
@@ -281,16 +272,6 @@ def run(job: JobHandle[Any]) -> None:
 
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
-    from ..taskcore.schedules.periodic import (  # producers do not need them
-        is_timer_job,
-        run_timer_job,
-    )
+    from .routes import direct_route  # producers do not load the worker
 
-    if is_timer_job(job):
-        run_timer_job(job)
-    elif is_notice(job):
-        hook = hook_function(declared_settings.hook, job)
-        execute_hook(job, to_sync(hook) if is_async(hook) else hook)
-    else:
-        task = find_task(job)
-        execute(task, job, providing_loop(task.call) if is_async(task.func) else task.call)
+    direct_route(declared_settings, job).handler(job)

@@ -9,7 +9,7 @@ from . import store
 from .declarations import import_tasks_modules
 from .inline import run_here, savepoints
 from .lifespans import project_lifespan
-from .tasks import backends, queue_settings, queues, run
+from .tasks import backends, queue_settings, queues
 
 
 def run_tasks(*queue: str, fast_forward: bool = False) -> int:
@@ -44,7 +44,7 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
 
     count: int = _drain(
         store,
-        dict.fromkeys(served, partial(run_here, run)),
+        dict.fromkeys(served, partial(run_here, declared)),
         fast_forward,
         sweep,
         project_lifespan(),

@@ -11,10 +11,10 @@ from typing import Any
 
 from django.db import connections
 
-from ..job import Fail, JobHandle, check_result
+from ..job import Fail, JobHandle
 from ..taskcore.declarations import call_signature
-from ..taskcore.execution.attempts import attempt
-from ..taskcore.execution.dead_jobs import HOOK_NAME, DeadJob, read_dead_job, verify_notice
+from ..taskcore.execution.dead_jobs import HOOK_NAME, DeadJob, read_dead_job
+from ..taskcore.execution.steps import Steps
 from . import store
 from .database import fresh_connections
 from .declarations import declared_task
@@ -54,14 +54,17 @@ def wait_for_reports() -> None:
             thread.join(max(deadline - time.monotonic(), 0))
 
 
-def execute_hook(notice: JobHandle[Any], call: Callable[..., Any]) -> None:
-    """Handle the notice of a dead job. `call` takes the dead job and runs the hook to the end."""
-    with attempt(HOOK_NAME, notice), default_locale(), using_lifespan_loop():
-        verify_notice(store, notice)
+def execute_hook(notice: JobHandle[Any], hook: Callable[..., Any]) -> None:
+    """Handle the notice of a dead job. `hook` takes the dead job and runs to the end."""
+
+    def call(notice: JobHandle[Any]) -> Any:
         dead = read_dead_job(store, notice, _signature)
         if notice.counted_attempt == 1:  # a retry of the hook does not repeat the signal
             report_death(dead)
-        check_result(call(dead))
+        return hook(dead)
+
+    with default_locale(), using_lifespan_loop():
+        Steps(HOOK_NAME, call).run(notice)
 
 
 def _signature(name: str) -> inspect.Signature | None:
@@ -77,7 +80,6 @@ def _signature(name: str) -> inspect.Signature | None:
 def report_notice(notice: JobHandle[Any]) -> None:
     """Handle a notice in `SIGNAL_QUEUE`."""
     with fresh_connections(), default_locale():
-        verify_notice(store, notice)
         report_death(read_dead_job(store, notice, lambda name: None))
 
 

@@ -539,9 +539,9 @@ class App:
         return [public_name("queue", name) for name in names]
 
     def _router(self) -> FindRoute:
-        from .execution import route
+        from .execution import router
 
-        return partial(route, self._definitions, self._routes, self._settings)
+        return router(self._definitions, self._routes, self._settings)
 
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""

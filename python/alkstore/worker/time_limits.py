@@ -72,7 +72,8 @@ class TimeLimits:
         self._overdue = {c: limit for c, limit in self._overdue.items() if c in limits}
         self._is_held_up = False
         for claimed, limit in limits.items():
-            if limit.overdue_at <= now and claimed not in self._overdue and claimed.job._is_timed:
+            is_late = limit.overdue_at <= now and claimed not in self._overdue
+            if is_late and claimed.job._state.is_timed:
                 if limit.executor.run_s(claimed) < limit.timeout_s + _GRACE_S:
                     self._is_held_up = True
                 else:
@@ -119,7 +120,8 @@ class TimeLimits:
         elif self._in_flight.abandon([claimed]):
             limit.executor.abandon(claimed)
             # Not `error`, whose traceback the handler's thread would change by raising it.
-            claimed.job._time_out(claimed.job._timeout or timeout_error(limit.timeout_s))
+            state = claimed.job._state
+            state.timeout = state.timeout or timeout_error(limit.timeout_s)
             report_kill(limit.route, claimed, error)
             if self._lifespan.has_ended_early():
                 self._completer.add(outcome_without_lifespan(claimed, error))

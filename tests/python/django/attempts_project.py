@@ -11,6 +11,7 @@ import threading
 import time
 from contextlib import asynccontextmanager, contextmanager, suppress
 from contextvars import ContextVar
+from functools import wraps
 from pathlib import Path
 
 import django
@@ -39,6 +40,7 @@ from alkstore import Fail, Retry
 from alkstore.consume import maintenance
 from alkstore.django import framework, store
 from alkstore.django.tasks import current_job, on_dead, task_options
+from alkstore.django.testing import run_tasks
 
 entered = ContextVar("entered", default=())
 loops = []
@@ -151,6 +153,49 @@ async def async_work(kind):
     record("inside", *entered.get())
 
 
+def decorator(finish):
+    def decorate(function):
+        @wraps(function)
+        def wrapper(*args):
+            query()
+            assert current_job().heartbeat() is True
+            return finish(function(*args))
+
+        return wrapper
+
+    return decorate
+
+
+@task
+@decorator(lambda coroutine: coroutine)
+async def traced(kind):
+    assert await current_job().heartbeat()
+    if kind == "fails":
+        raise Fail("no credit")
+    if kind == "sleeps":
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            record("ran", "cancelled")
+            raise
+
+
+@task
+@decorator(asyncio.run)
+async def blocking(kind):
+    record("ran", kind)
+
+
+@decorator(lambda coroutine: coroutine)
+async def traced_hook(dead):
+    assert await current_job().heartbeat()
+    record("dead", *dead.args)
+
+
+if sys.argv[1].startswith("decorated"):  # child processes need it too
+    on_dead(traced_hook)
+
+
 def run_worker():
     call_command("alkstore_worker", "--burst", *sys.argv[2:])
 
@@ -167,6 +212,22 @@ def hooks():
         cursor.execute("SELECT task, runs FROM alkstore_task_stats WHERE span = 'day' ORDER BY 1")
         for name, runs in cursor.fetchall():
             record("runs", name, str(runs))
+
+
+def decorated(run=run_worker):
+    traced.enqueue("returns")
+    traced.enqueue("fails")
+    blocking.enqueue("blocks")
+    run()
+
+
+def decorated_in_test():
+    decorated(run_tasks)
+
+
+def decorated_stops():
+    traced.using(timeout_s=1).enqueue("sleeps")
+    run_worker()
 
 
 def stops():

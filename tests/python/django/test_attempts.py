@@ -74,6 +74,20 @@ def test_tasks_run_inside_lifespans_and_middleware(options: list[str]) -> None:
     check_hooks(run("hooks", *options, **HOOKS))
 
 
+@pytest.mark.parametrize("scenario", ["decorated", "decorated --processes 1", "decorated_in_test"])
+def test_async_tasks_and_hooks_run_under_sync_decorators(scenario: str) -> None:
+    events = run(*scenario.split())
+    assert sorted(events["finished"]) == ["blocks", "fails, Fail", "returns"]
+    assert (events["ran"], events["dead"]) == (["blocks"], ["fails"])
+
+
+@pytest.mark.slow
+@executors
+def test_a_time_limit_cancels_a_decorated_async_task(options: list[str]) -> None:
+    events = run("decorated_stops", *options)
+    assert (events["ran"], events["finished"]) == (["cancelled"], ["sleeps, TimeoutError"])
+
+
 @pytest.mark.slow
 def test_django_6_also_calls_the_receivers_of_django_tasks(monkeypatch: pytest.MonkeyPatch) -> None:
     found = environment("3.12", "cronsim", "django>=6", "psycopg[binary,pool]")

@@ -227,7 +227,7 @@ async def hang_async(job):
         await asyncio.Event().wait()
     finally:
         await asyncio.sleep(0)
-        note("cleanups", str(job._timeout))
+        note("cleanups", str(job._state.timeout))
 
 
 async def ignore_cancellation(job):

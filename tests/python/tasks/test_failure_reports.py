@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from alkstore import InvalidOption, Retry
-from alkstore.taskcore.execution.attempts import attempt
+from alkstore.tasks import current_job
 from tests.python.helpers.tracing import tracing
 
 __all__ = ["tracing"]  # a fixture
@@ -48,8 +48,10 @@ def test_only_a_batch_has_a_message_count(app, tracing):
 
 
 def test_an_attempt_that_returns_after_its_time_limit_is_logged_as_failed(app, caplog):
-    app.task(retry).enqueue()
-    job = app.store.queue("default").claim_one("w")
-    with attempt("mail", job):
-        job._time_out(TimeoutError())
+    @app.task(name="mail")
+    def mail():
+        current_job()._state.timeout = TimeoutError()
+
+    mail.enqueue()
+    app.worker(burst=True).run()
     assert "task mail (job 1, attempt 1) failed with TimeoutError" in caplog.text

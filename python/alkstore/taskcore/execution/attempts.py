@@ -1,16 +1,14 @@
-"""What every attempt at a task does: checking the payload, waiting for a deploy, and logging."""
+"""The running job, the structure of its payload, and waiting for a deploy that can run it."""
 
 from __future__ import annotations
 
 import logging
-import time
 from contextvars import ContextVar
 from typing import Any
 
-from ...calls.arguments import seconds, short_repr, split_tenant
-from ...errors import InvalidOption, InvalidPayload
-from ...job import Fail, JobHandle, Retry, Snooze
-from .middleware import TaskContext
+from ...calls.arguments import short_repr
+from ...errors import InvalidPayload
+from ...job import JobHandle, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 
@@ -51,14 +49,6 @@ def running_job() -> JobHandle[Any] | None:
     return _current_job.get(None)
 
 
-def task_name(job: JobHandle[Any]) -> str:
-    """Return the name of the job's task. Raises Fail if the payload is malformed."""
-    try:
-        return name_in(job.payload)
-    except InvalidPayload as error:
-        raise Fail(str(error)) from None
-
-
 def name_in(payload: Any) -> str:
     """Check the structure of a payload, and return the name of its task."""
     if not isinstance(payload, dict) or not isinstance(payload.get("task"), str):
@@ -73,27 +63,6 @@ def name_in(payload: Any) -> str:
                 f"{json_kind}, not {short_repr(value)}"
             )
     return str(payload["task"])
-
-
-def call_timeout_s(job: JobHandle[Any]) -> float | None:
-    """Return the time limit from `using(timeout_s=...)`, if any. Raises Fail if it is invalid."""
-    if (value := job.payload.get("timeout_s")) is None:
-        return None
-    try:
-        return seconds("timeout_s", value)
-    except InvalidOption as error:
-        raise Fail(str(error).replace("invalid_option", "invalid_payload", 1)) from None
-
-
-def attempt_context(name: str, job: JobHandle[Any]) -> TaskContext:
-    queue, tenant = split_tenant(job.queue)
-    return TaskContext(name, queue, job, dict(job.payload.get("metadata") or {}), tenant=tenant)
-
-
-def raise_if_stopped(job: JobHandle[Any]) -> None:
-    """Show middleware that the worker has stopped the task, whether it returned or raised."""
-    if (stop := job._timeout or job.__dict__.get("_interruption")) is not None:
-        raise stop
 
 
 def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Snooze | Retry:
@@ -119,47 +88,3 @@ def wait_for_deploy(job: JobHandle[Any], reason: str) -> Snooze | None:
     message = "job %d in queue %r: %s; it waits for another version of the application"
     log.warning(message, job.id, job.queue, reason)
     return Snooze(min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S))
-
-
-class attempt:
-    """Sets the current job in a block, applies the task's `retry_on`, and logs the start and end.
-
-    A class costs much less per job than a generator.
-    """
-
-    def __init__(
-        self,
-        name: str,
-        job: JobHandle[Any],
-        retry_on: tuple[type[BaseException], ...] | None = None,
-    ) -> None:
-        if retry_on is not None:
-            job._retry_only(retry_on)
-        self._name, self._job = name, job
-
-    def __enter__(self) -> None:
-        self._token = _current_job.set(self._job)
-        self._logs_success = log.isEnabledFor(logging.INFO)
-        if self._logs_success and log.isEnabledFor(logging.DEBUG):
-            log.debug("task %s (job %d, attempt %d) started", *self._attempt())
-        self._started_at = time.monotonic()
-
-    def __exit__(self, kind: type[BaseException] | None, error: object, traceback: object) -> None:
-        _current_job.reset(self._token)
-        if self._job._timeout:  # whether the task was cancelled, returned or raised
-            kind = TimeoutError
-        if kind is None and not self._logs_success:
-            return
-        attempt, duration_s = self._attempt(), time.monotonic() - self._started_at
-        if kind is None:
-            log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
-        elif issubclass(kind, Snooze):
-            log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
-        else:
-            # The worker logs the message and the traceback, but does not know the task's name.
-            level = logging.INFO if issubclass(kind, Retry) else logging.WARNING
-            message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
-            log.log(level, message, *attempt, kind.__name__, duration_s)
-
-    def _attempt(self) -> tuple[str, int, int]:
-        return self._name, self._job.id, self._job.counted_attempt

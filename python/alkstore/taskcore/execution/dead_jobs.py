@@ -9,6 +9,7 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
+from ...calls import Call, Script
 from ...calls.arguments import (
     NOTICE_TENANT,
     public_name,
@@ -143,26 +144,18 @@ def _is_from_hook(job: JobHandle[Any] | JobRecord) -> bool:
     return job.payload.get(_FROM_HOOK) is True
 
 
-def verify_notice(store: CallExecutor[Any], notice: JobHandle[Any]) -> Any:
-    """Raise Fail unless the database sent the notice. With an async store, await the result."""
+def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> Any:
+    """Verify a notice, and return its `DeadJob`. With an async store, await the result."""
+    queue, job_id = notice.payload["queue"], notice.payload["job_id"]
+    death = job_id, queue, notice.payload["last_error"], to_datetime(notice.payload["died_at"])
 
-    def check(is_genuine: bool) -> None:
-        if not is_genuine:
+    def script() -> Script[DeadJob]:
+        if not (yield store._calls.is_notice(notice.queue, notice.id)):
             raise Fail(
                 "invalid_payload: the job looks like the notice of a dead job, but a client "
                 "enqueued it, so the on_dead hook does not run"
             )
-
-    return store._execute(lambda: store._calls.is_notice(notice.queue, notice.id).then(check))
-
-
-def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> Any:
-    """Return the `DeadJob` of a notice. With an async store, await the result."""
-    queue, job_id = notice.payload["queue"], notice.payload["job_id"]
-    death = job_id, queue, notice.payload["last_error"], to_datetime(notice.payload["died_at"])
-
-    def describe(row: list[Any] | None) -> DeadJob:
-        if row is None:
+        if (row := (yield store._calls.get_job(queue, job_id))) is None:
             return DeadJob(*death)
         record = JobRecord(*row)
         try:
@@ -179,7 +172,7 @@ def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSi
         args, kwargs = record.payload.get("args") or [], record.payload.get("kwargs") or {}
         return DeadJob(*death, record, task, args, kwargs, _by_name(find(task), args) | kwargs)
 
-    return store._execute(lambda: store._calls.get_job(queue, job_id).then(describe))
+    return store._execute(lambda: Call[Any]("", (), list, script=script))
 
 
 def _by_name(signature: Signature | None, args: list[Any]) -> dict[str, Any]:

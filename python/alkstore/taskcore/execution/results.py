@@ -12,11 +12,11 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Protocol, TypeVar, cast
 
-from ...calls import Call, Calls, Rows, Script
+from ...calls import Call, Calls, Script
 from ...calls.arguments import error_text, is_storable
 from ...calls.rows import decode_payload
 from ...calls.sqlite import blob_text
-from ...calls.status import ChildResult, Status
+from ...calls.status import ChildResult, Status, child_payloads
 from ...engines.retries import Backoff
 from ...errors import Busy, InvalidPayload, Unavailable
 from ...job import JobHandle
@@ -29,16 +29,6 @@ Kept = TypeVar("Kept", Status[Any], ChildResult)
 MAX_RESULT_BYTES = 1_048_576  # as in SQL, whose refusal would abort the task's own transaction
 
 _PAYLOADS_PER_CALL = 500
-_POSTGRES_PAYLOADS = """
-    SELECT h.job_id, convert_to(h.payload::text, 'UTF8')
-    FROM (SELECT json_array_elements($1::text::json) AS job LIMIT (SELECT NULL::bigint)) j,
-        alkstore.get_history(j.job ->> 1, (j.job ->> 0)::bigint) h
-    WHERE h.outcome = 'done'"""
-_SQLITE_PAYLOADS = """
-    SELECT j.value ->> 0, (
-        SELECT CAST(payload AS BLOB) FROM alkstore_job_history
-        WHERE job_id = j.value ->> 0 AND +outcome = 'done')
-    FROM json_each(?) j"""
 
 
 class ResultCodec(Protocol):
@@ -68,12 +58,12 @@ class AttemptResult:
 
     _error: Exception  # of the latest call that failed
 
-    def __init__(self, job: JobHandle[Any], task: str, codec: ResultCodec) -> None:
+    def __init__(self, task: str, codec: ResultCodec, job: JobHandle[Any]) -> None:
         self._label = f"task {task} (job {job.id}, attempt {job.counted_attempt})"
         self._codec = codec
         self._latest: tuple[str | None, str | None] | None = None
         self._is_unsent = self._is_new = False
-        vars(job)["_encode_result"] = self.encode
+        job._state.encode_result = self.encode
 
     def encode(self, value: Any) -> tuple[str | None, str | None]:
         """Return the `result` and `error` for `set_result`."""
@@ -168,22 +158,15 @@ def restoring_children(
     codecs: Mapping[str, ResultCodec], calls: Calls, call: Call[list[ChildResult]]
 ) -> Call[list[ChildResult]]:
     """Restore each result with the codec of the task that the child's history names."""
-    sql = _SQLITE_PAYLOADS if calls.SINGLE_WRITER else _POSTGRES_PAYLOADS
 
     def script() -> Script[list[ChildResult]]:
         children: list[ChildResult] = yield call
         names: dict[int, str] = {}
         for start in range(0, len(children), _PAYLOADS_PER_CALL):
-            jobs = [child[:2] for child in children[start : start + _PAYLOADS_PER_CALL]]
-            names |= yield Call(sql, (json.dumps(jobs),), _task_names)
+            part = children[start : start + _PAYLOADS_PER_CALL]
+            for job_id, payload in (yield child_payloads(calls, part)):
+                with suppress(InvalidPayload):  # it is not a task, or its history has been pruned
+                    names[job_id] = name_in(payload and decode_payload(blob_text(bytes(payload))))
         return [restored(child, codecs.get(names.get(child.job_id, ""))) for child in children]
 
     return call._replace(script=script)
-
-
-def _task_names(rows: Rows) -> dict[int, str]:
-    names = {}
-    for job_id, payload in rows:
-        with suppress(InvalidPayload):  # the job is not a task, or its history has been pruned
-            names[job_id] = name_in(payload and decode_payload(blob_text(bytes(payload))))
-    return names

@@ -10,7 +10,9 @@ from ...job import JobHandle
 from ...worker.executors.coroutines import in_task_thread
 
 
-async def call_sync(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
+async def call_sync(
+    function: Callable[[], Any], job: JobHandle[Any], on_cancel: Callable[[], object] = lambda: None
+) -> Any:
     """Run a sync task in a thread, so that the event loop can run async middleware."""
     async_store: Any = job._store
     job._bind(async_store._sync_store)
@@ -18,6 +20,7 @@ async def call_sync(function: Callable[[], Any], job: JobHandle[Any]) -> Any:
     try:
         value, error = await asyncio.shield(finished)
     except asyncio.CancelledError:
+        on_cancel()
         # A thread cannot be stopped, and the job must not end before it does.
         value, error = await finished
         if error is None:

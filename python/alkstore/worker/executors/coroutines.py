@@ -287,9 +287,9 @@ class CoroutineExecutor(InProcessExecutor):
         except (asyncio.CancelledError, TimeoutError) as error:
             if timer.is_abandoned:
                 return None  # the worker has reported the timeout, and ignores this outcome
-            if job._timeout is None:
+            if (timeout := job._state.timeout) is None:
                 raise
-            raise job._timeout from (error.__context__ if error is job._timeout else error)
+            raise timeout from (error.__context__ if error is timeout else error)
         finally:
             timer.handle.cancel()
             del self._timers[claimed]
@@ -299,8 +299,8 @@ class CoroutineExecutor(InProcessExecutor):
         timer = self._timers[claimed]
         if (left_s := limit_s - self.run_s(claimed)) > 0:
             timer.handle = self._loop.call_later(left_s, self._on_timer, claimed, limit_s)
-        elif claimed.job._is_timed:
-            claimed.job._time_out(claimed.job._timeout or timeout_error(limit_s))
+        elif claimed.job._state.is_timed:
+            claimed.job._state.timeout = claimed.job._state.timeout or timeout_error(limit_s)
             self._tasks[claimed].cancel()
 
 

@@ -103,7 +103,7 @@ class ThreadExecutor(InProcessExecutor):
                 check_result(self._context.copy().run(route.handler, claimed.job))
             except BaseException as error:  # even sys.exit() fails only the job
                 # The worker has already reported a timeout, and ignores this outcome.
-                self._report(claimed, None if error is claimed.job._timeout else error)
+                self._report(claimed, None if error is claimed.job._state.timeout else error)
             else:
                 self._report(claimed, None)
             del self._thread_ids[claimed]

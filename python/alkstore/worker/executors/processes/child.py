@@ -211,7 +211,8 @@ class _Child:
         if self._channel.is_forked():
             exit_forked_child(ClaimedJob(job, 0.0), error)
         raised = self._interruptions.raised
-        if job._timeout is None and (raised or ("_loop" in vars(self) and self._loop.is_stopped)):
+        is_stopped = raised or ("_loop" in vars(self) and self._loop.is_stopped)
+        if is_stopped and job._state.timeout is None:
             if isinstance(error, Exception):
                 log.warning(
                     "%s: the handler raised an exception during its cleanup",
@@ -219,9 +220,9 @@ class _Child:
                     exc_info=error,
                 )
             return Finished("release", is_stopped=True)
-        if raised and job._timeout:  # even if the handler has caught the interruption
-            cause = job._timeout.__context__ if error is job._timeout else error
-            error = job._timeout
+        if raised and job._state.timeout:  # even if the handler has caught the interruption
+            cause = job._state.timeout.__context__ if error is job._state.timeout else error
+            error = job._state.timeout
             error.__cause__ = cause or raised
             error.__traceback__ = error.__traceback__ or raised.__traceback__
         if self._lifespan.has_ended_early():
@@ -232,7 +233,7 @@ class _Child:
         if error is None:
             return Finished("retry", REJECTED_ERROR) if job._was_rejected else ACK
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
-        interrupted = self._is_signalled and not is_deliberate and job._timeout is None
+        interrupted = self._is_signalled and not is_deliberate and job._state.timeout is None
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
@@ -265,7 +266,7 @@ class _ChildJob(JobHandle[Any]):
 
     def _end_time_limit(self) -> None:
         super()._end_time_limit()
-        if self._timeout is None:
+        if self._state.timeout is None:
             self.channel.send(Returned())
 
     def _report_settled(self, name: str, succeeded: bool) -> bool:

@@ -464,7 +464,7 @@ class Slot:
         elif isinstance(message, Settling) and self._current:
             claimed = self._current.claimed
             if claimed.key == (message.job_id, message.attempt):
-                vars(claimed.job)["_is_settling"] = True
+                object.__setattr__(claimed.job, "_is_settling", True)
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message

@@ -78,10 +78,10 @@ class Interruptions:
             return
         job, timeout_s = self._running
         if reason == "timeout":
-            if not job._is_timed:
+            if not job._state.is_timed:
                 return
-            job._time_out(job._timeout or timeout_error(timeout_s or 0))
-        self.raised = vars(job)["_interruption"] = JobInterrupted(reason)
+            job._state.timeout = job._state.timeout or timeout_error(timeout_s or 0)
+        self.raised = job._state.interruption = JobInterrupted(reason)
         _make_psycopg_cancel_its_query()
         raise self.raised
 

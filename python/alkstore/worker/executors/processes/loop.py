@@ -68,13 +68,13 @@ class Loop:
 
         def cancel() -> None:
             # A sync call gets JobInterrupted instead, and no cleanup is interrupted again.
-            is_due = job._timeout or interruptions.reason()
+            is_due = job._state.timeout or interruptions.reason()
             if task and is_due and not (self._sync_call or self.is_stopped or interruptions.raised):
                 self.is_stopped = task.cancel()
 
         def expire(timeout_s: float) -> None:
-            if job._is_timed and not interruptions.reason():
-                job._time_out(timeout_error(timeout_s))
+            if job._state.is_timed and not interruptions.reason():
+                job._state.timeout = timeout_error(timeout_s)
                 on_timeout(_stack_of(handling))
                 cancel()
 
@@ -85,9 +85,9 @@ class Loop:
         try:
             return await handling
         except asyncio.CancelledError as error:
-            if job._timeout is None:
+            if job._state.timeout is None:
                 raise
-            raise job._timeout from error
+            raise job._state.timeout from error
         finally:
             interruptions.on_signal = None
             if timer:

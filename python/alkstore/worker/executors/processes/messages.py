@@ -121,6 +121,7 @@ def encode_job(job: JobHandle[Any]) -> bytes:
     fields = vars(job).copy()
     del fields["_store"]
     fields.pop("payload", None)  # a HandlerLookup may have decoded it
+    fields.pop("_state", None)
     for name in _TIMESTAMPS:
         fields[name] = fields[name] and fields[name].isoformat()
     body = marshal.dumps(fields)

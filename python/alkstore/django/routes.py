@@ -1,0 +1,158 @@
+"""Chooses the thread and the connections with which a Django task or hook runs."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import sys
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import copy_context
+from functools import partial
+from typing import Any
+
+from django.db import connections
+
+from ..engines.adapters import SQLITE
+from ..job import JobHandle, is_async
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.execution.dead_jobs import hook_function
+from ..taskcore.execution.middleware import is_async_middleware
+from ..taskcore.execution.routing import route
+from ..taskcore.execution.steps import wraps_async
+from ..taskcore.execution.threads import call_sync
+from ..worker import Route
+from .database import alias, fresh_connections
+from .declarations import declared_lifespans, declared_middleware
+from .execution import execute, find_task
+from .loops import to_sync
+from .middleware import awaited_methods
+from .producer import name_of
+from .sqlite3.pool import reuse_connections
+from .unfinished import SIGNAL_QUEUE, execute_hook, report_notice
+
+_Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
+
+# The worker limits the concurrency. Threads are reused so that their connections can persist.
+_threads = ThreadPoolExecutor(sys.maxsize, "async task")
+
+
+def router(settings: QueueSettings, report: Callable[..., None]) -> Callable[..., Route]:
+    """Return the routes of a worker. It calls `report` for a task that cannot report its end."""
+
+    def notice_route(job: JobHandle[Any]) -> Route:
+        if job.queue == SIGNAL_QUEUE and settings.hook is None:
+            return Route(report_notice)._named("(task_finished)")
+        hook = hook_function(settings.hook, job)
+        run = _run_async if is_async(hook) or wraps_async(hook) else _run
+        return Route(partial(run, execute_hook, hook))._named("(on_dead)")
+
+    def task_route(name: str, job: JobHandle[Any]) -> Route:
+        task = find_task(job)
+        function = _function_of(task)
+        # In a child process, the loop of the lifespans runs only during async handlers.
+        needs_loop = any(map(is_async_middleware, declared_middleware())) and declared_lifespans()
+        run = _run_async if function is task.func or needs_loop else _run
+        handler = partial(run, partial(execute, task), function)
+        found = Route(handler, getattr(task, "timeout_s", None))
+        found._on_killed = partial(report, task)
+        return found._named(name_of(task))
+
+    return partial(route, notice_route, task_route)
+
+
+def direct_route(settings: QueueSettings, job: JobHandle[Any]) -> Route:
+    """Return a sync route that uses the caller's thread and connections."""
+
+    def run_hook(job: JobHandle[Any]) -> None:
+        execute_hook(job, _blocking(hook_function(settings.hook, job), job))
+
+    return route(lambda job: Route(run_hook), lambda name, job: DIRECT_TASK, job)
+
+
+def _run_task(job: JobHandle[Any]) -> None:
+    task = find_task(job)
+    function = _function_of(task)
+    execute(task, job, _blocking(function, job) if function is task.func else function)
+
+
+DIRECT_TASK = Route(_run_task)
+
+
+def _function_of(task: Any) -> Any:
+    """`Task.call` can neither cancel an async function nor recognize a decorated one."""
+    may_await = inspect.iscoroutinefunction(task.func) or wraps_async(task.func)
+    return task.func if may_await else task.call
+
+
+def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+    if not job._is_in_test:  # otherwise the thread and its connections are the caller's
+        _reuse_sqlite_connections()
+    with fresh_connections():
+        execute(job, call)
+
+
+def _reuse_sqlite_connections() -> None:
+    """Keep the connections to alkstore's file that Django would close after every task."""
+    own = connections[alias()]
+    if own.vendor == SQLITE:
+        for name, database in connections.settings.items():
+            is_same = str(database["NAME"]) == str(own.settings_dict["NAME"])
+            if is_same and database["CONN_MAX_AGE"] == 0 and connections[name].vendor == SQLITE:
+                reuse_connections(connections[name])
+
+
+async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    """Run a task in a thread, and pass the worker's cancellation on to its coroutine.
+
+    The task gets a thread for its ORM calls. As a plain async handler, it would share one thread
+    and one connection with all others. It also gets its own event loop, unless a lifespan is async.
+    """
+    stop: Future[None] = Future()
+    run = partial(_run, execute, _blocking(function, job, stop), job)
+
+    def cancel() -> None:
+        job._state.is_cancelled = True
+        stop.cancel()
+
+    if not is_async(function):
+        try:
+            await call_sync(run, job, cancel)
+        finally:
+            stop.cancel()  # a child process interrupts only the thread that waits
+        return
+    finished = asyncio.wrap_future(_threads.submit(copy_context().run, run))
+    try:
+        await asyncio.shield(finished)
+    except asyncio.CancelledError:
+        cancel()
+        await finished
+
+
+def _blocking(function: Any, job: JobHandle[Any], stop: Future[None] | None = None) -> Any:
+    """Return a version of a function that runs to its end, or until `stop` is cancelled."""
+
+    def call_decorated(*args: Any, **kwargs: Any) -> Any:
+        if not inspect.isawaitable(value := function(*args, **kwargs)):
+            return value
+        with awaited_methods(job):
+            return to_sync(_await)(stop, lambda: value)
+
+    if is_async(function):
+        return partial(to_sync(_await), stop, function)
+    return call_decorated if wraps_async(function) else function
+
+
+async def _await(stop: Future[None] | None, function: Any, /, *args: Any, **kwargs: Any) -> Any:
+    stopped, running = asyncio.wrap_future(stop or Future()), asyncio.current_task()
+    assert running is not None
+
+    def cancel(_: object) -> None:
+        running.cancel()
+
+    stopped.add_done_callback(cancel)
+    try:
+        return await function(*args, **kwargs)
+    finally:
+        stopped.remove_done_callback(cancel)
+        stopped.cancel()  # detaches it from this loop, which is about to close

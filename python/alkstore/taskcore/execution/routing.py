@@ -1,0 +1,34 @@
+"""Tells timer jobs, notices and tasks apart, for every way of running them."""
+
+from collections.abc import Callable
+from typing import Any
+
+from ...calls.arguments import seconds
+from ...errors import InvalidOption, InvalidPayload
+from ...job import Fail, JobHandle
+from ...worker.handlers import Route
+from ..schedules.periodic import is_timer_job, run_timer_job
+from .attempts import name_in
+from .dead_jobs import is_notice
+
+TIMER_ROUTE = Route(run_timer_job)._named("(timer)")
+
+
+def route(
+    notice_route: Callable[[JobHandle[Any]], Route],
+    task_route: Callable[[str, JobHandle[Any]], Route],
+    job: JobHandle[Any],
+) -> Route:
+    """Choose the handler for a job. Raises Fail if malformed, and Snooze or Retry if unknown."""
+    if is_timer_job(job):
+        return TIMER_ROUTE
+    if is_notice(job):
+        return notice_route(job)
+    try:
+        found = task_route(name_in(payload := job.payload), job)
+        timeout_s = payload.get("timeout_s")  # from using(timeout_s=...)
+        return found if timeout_s is None else found._with_timeout(seconds("timeout_s", timeout_s))
+    except InvalidPayload as error:
+        raise Fail(str(error)) from None
+    except InvalidOption as error:
+        raise Fail(str(error).replace("invalid_option", "invalid_payload", 1)) from None
