@@ -13,7 +13,7 @@ from asgiref.sync import sync_to_async
 from django.db import DatabaseError, connections, transaction
 
 from ..calls import Operation
-from ..job import JobHandle
+from ..job import JobHandle, Retry
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks
@@ -21,9 +21,9 @@ from ..worker import Route
 from . import store
 from .connections import overwrite
 from .database import DjangoStore
-from .declarations import declared_task, import_tasks_modules
+from .declarations import import_tasks_modules
 from .lifespans import project_lifespan
-from .routes import DIRECT_TASK, direct_route
+from .routes import router
 
 _OUTCOME = (
     "status",
@@ -58,9 +58,11 @@ def update_results(results: list[Any], attempts: dict[int, JobHandle[Any]]) -> N
 
 
 def run_here(settings: QueueSettings, job: JobHandle[Any]) -> None:
-    route = direct_route(settings, job)
-    if route.handler is DIRECT_TASK.handler:
-        declared_task(job.payload["task"])  # a worker would only retry this, but a test should fail
+    try:
+        route = router(settings)(job)
+    except Retry as error:  # a worker would only retry a failed import, but a test should fail
+        original = error.__cause__ or error
+        raise original from original.__cause__
     if route is not TIMER_ROUTE:
         job._bind(_JobStore())
     with savepoints():

@@ -37,52 +37,38 @@ _Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task o
 _threads = ThreadPoolExecutor(sys.maxsize, "async task")
 
 
-def router(settings: QueueSettings, report: Callable[..., None]) -> Callable[..., Route]:
-    """Return the routes of a worker. It calls `report` for a task that cannot report its end."""
+def router(
+    settings: QueueSettings, report: Callable[..., None] | None = None
+) -> Callable[[JobHandle[Any]], Route]:
+    """A worker passes `report` for the tasks that cannot report their own end.
+
+    Without it, all handlers are sync, and use the caller's thread and connections.
+    """
+    run, run_async = (_run, _run_async) if report else (_run_directly, _run_directly)
 
     def notice_route(job: JobHandle[Any]) -> Route:
         if job.queue == SIGNAL_QUEUE and settings.hook is None:
             return Route(report_notice)._named("(task_finished)")
         hook = hook_function(settings.hook, job)
-        run = _run_async if is_async(hook) or wraps_async(hook) else _run
-        return Route(partial(run, execute_hook, hook))._named("(on_dead)")
+        chosen = run_async if is_async(hook) or wraps_async(hook) else run
+        return Route(partial(chosen, execute_hook, hook))._named("(on_dead)")
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
         task = find_task(job)
-        function = _function_of(task)
-        # In a child process, the loop of the lifespans runs only during async handlers.
-        needs_loop = any(map(is_async_middleware, declared_middleware())) and declared_lifespans()
-        run = _run_async if function is task.func or needs_loop else _run
-        handler = partial(run, partial(execute, task), function)
+        if inspect.iscoroutinefunction(task.func) or wraps_async(task.func):
+            handler = partial(run_async, partial(execute, task), task.func)
+        else:  # in a child process, the loop of the lifespans runs only during async handlers
+            in_loop = any(map(is_async_middleware, declared_middleware())) and declared_lifespans()
+            handler = partial(run_async if in_loop else run, partial(execute, task), task.call)
         found = Route(handler, getattr(task, "timeout_s", None))
-        found._on_killed = partial(report, task)
+        found._on_killed = partial(report, task) if report else None
         return found._named(name_of(task))
 
     return partial(route, notice_route, task_route)
 
 
-def direct_route(settings: QueueSettings, job: JobHandle[Any]) -> Route:
-    """Return a sync route that uses the caller's thread and connections."""
-
-    def run_hook(job: JobHandle[Any]) -> None:
-        execute_hook(job, _blocking(hook_function(settings.hook, job), job))
-
-    return route(lambda job: Route(run_hook), lambda name, job: DIRECT_TASK, job)
-
-
-def _run_task(job: JobHandle[Any]) -> None:
-    task = find_task(job)
-    function = _function_of(task)
-    execute(task, job, _blocking(function, job) if function is task.func else function)
-
-
-DIRECT_TASK = Route(_run_task)
-
-
-def _function_of(task: Any) -> Any:
-    """`Task.call` can neither cancel an async function nor recognize a decorated one."""
-    may_await = inspect.iscoroutinefunction(task.func) or wraps_async(task.func)
-    return task.func if may_await else task.call
+def _run_directly(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    execute(job, _blocking(function, job))
 
 
 def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:

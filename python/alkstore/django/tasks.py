@@ -272,6 +272,6 @@ def run(job: JobHandle[Any]) -> None:
 
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
-    from .routes import direct_route  # producers do not load the worker
+    from .routes import router  # producers do not load the worker
 
-    direct_route(declared_settings, job).handler(job)
+    router(declared_settings)(job).handler(job)

@@ -5,13 +5,13 @@ from __future__ import annotations
 import inspect
 from collections.abc import Callable, Mapping
 from functools import partial
-from typing import Any
+from typing import Any, cast
 
 from ..errors import InvalidPayload
 from ..job import Fail, JobHandle, is_async
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.attempts import unknown_task, wait_for_deploy
-from ..taskcore.execution.dead_jobs import HOOK_NAME, FindSignature, hook_function, read_dead_job
+from ..taskcore.execution.dead_jobs import HOOK_NAME, hook_function, read_dead_job
 from ..taskcore.execution.middleware import is_async_middleware
 from ..taskcore.execution.results import AttemptResult, restoring_children
 from ..taskcore.execution.routing import route
@@ -32,7 +32,14 @@ def router(
 
     def notice_route(notice: JobHandle[Any]) -> Route:
         check_django_connections()
-        return _hook_route(hook_function(settings.hook, notice), signature)._named("(on_dead)")
+        hook = hook_function(settings.hook, notice)
+
+        def call(job: JobHandle[Any]) -> Any:
+            return hook(read_dead_job(cast(Any, job._store)._sync_store, job, signature))
+
+        if is_async(hook) or wraps_async(hook):
+            return Route(Steps(HOOK_NAME, partial(_call_in_thread, call)).arun)._named("(on_dead)")
+        return Route(Steps(HOOK_NAME, call).run)._named("(on_dead)")
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
         check_django_connections()
@@ -54,7 +61,7 @@ def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
         steps.restore_children = partial(restoring_children, codecs)
     if not is_async(task.function):
         if wraps_async(task.function):
-            steps.call = partial(_call_decorated, call)
+            steps.call = partial(_call_in_thread, call)
         elif any(map(is_async_middleware, task.middleware)):
             steps.call = lambda job: call_sync(partial(call, job), job)
         else:
@@ -62,20 +69,9 @@ def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
     return Route(steps.arun, task.timeout_s)
 
 
-def _hook_route(hook: Callable[..., Any], find: FindSignature) -> Route:
-    """Middleware applies only to tasks."""
-
-    async def call(notice: JobHandle[Any]) -> Any:
-        dead = await read_dead_job(notice._store, notice, find)
-        return await (hook(dead) if is_async(hook) else _call_decorated(hook, dead))
-
-    if is_async(hook) or wraps_async(hook):
-        return Route(Steps(HOOK_NAME, call).arun)
-    return Route(Steps(HOOK_NAME, lambda job: hook(read_dead_job(job._store, job, find))).run)
-
-
-async def _call_decorated(function: Callable[[Any], Any], argument: object) -> Any:
-    result = await in_task_thread(partial(function, argument))
+async def _call_in_thread(call: Callable[[JobHandle[Any]], Any], job: JobHandle[Any]) -> Any:
+    """Make a call that may block before it returns a coroutine."""
+    result = await in_task_thread(partial(call, job))
     return await result if inspect.isawaitable(result) else result
 
 

@@ -9,7 +9,6 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
-from ...calls import Call, Script
 from ...calls.arguments import (
     NOTICE_TENANT,
     public_name,
@@ -144,35 +143,31 @@ def _is_from_hook(job: JobHandle[Any] | JobRecord) -> bool:
     return job.payload.get(_FROM_HOOK) is True
 
 
-def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> Any:
-    """Verify a notice, and return its `DeadJob`. With an async store, await the result."""
+def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> DeadJob:
+    """Verify a notice, and return its `DeadJob`."""
     queue, job_id = notice.payload["queue"], notice.payload["job_id"]
     death = job_id, queue, notice.payload["last_error"], to_datetime(notice.payload["died_at"])
-
-    def script() -> Script[DeadJob]:
-        if not (yield store._calls.is_notice(notice.queue, notice.id)):
-            raise Fail(
-                "invalid_payload: the job looks like the notice of a dead job, but a client "
-                "enqueued it, so the on_dead hook does not run"
-            )
-        if (row := (yield store._calls.get_job(queue, job_id))) is None:
-            return DeadJob(*death)
-        record = JobRecord(*row)
-        try:
-            task = name_in(record.payload)
-        except InvalidPayload:
-            return DeadJob(*death, record)
-        if _is_from_hook(record):
-            log.warning(
-                "task %s (job %d) is dead, and the on_dead hook enqueued it: this can loop "
-                "forever, unless the hook enqueues nothing when dead.from_hook is true",
-                short_repr(task),
-                job_id,
-            )
-        args, kwargs = record.payload.get("args") or [], record.payload.get("kwargs") or {}
-        return DeadJob(*death, record, task, args, kwargs, _by_name(find(task), args) | kwargs)
-
-    return store._execute(lambda: Call[Any]("", (), list, script=script))
+    if not store._execute(lambda: store._calls.is_notice(notice.queue, notice.id)):
+        raise Fail(
+            "invalid_payload: the job looks like the notice of a dead job, but a client "
+            "enqueued it, so the on_dead hook does not run"
+        )
+    if (row := store._execute(lambda: store._calls.get_job(queue, job_id))) is None:
+        return DeadJob(*death)
+    record = JobRecord(*row)
+    try:
+        task = name_in(record.payload)
+    except InvalidPayload:
+        return DeadJob(*death, record)
+    if _is_from_hook(record):
+        log.warning(
+            "task %s (job %d) is dead, and the on_dead hook enqueued it: this can loop "
+            "forever, unless the hook enqueues nothing when dead.from_hook is true",
+            short_repr(task),
+            job_id,
+        )
+    args, kwargs = record.payload.get("args") or [], record.payload.get("kwargs") or {}
+    return DeadJob(*death, record, task, args, kwargs, _by_name(find(task), args) | kwargs)
 
 
 def _by_name(signature: Signature | None, args: list[Any]) -> dict[str, Any]:

@@ -20,9 +20,7 @@ from ...calls.status import ChildResult, Status, child_payloads
 from ...engines.retries import Backoff
 from ...errors import Busy, InvalidPayload, Unavailable
 from ...job import JobHandle
-from .attempts import name_in
-
-log = logging.getLogger("alkstore.tasks")
+from .attempts import log, name_in
 
 Kept = TypeVar("Kept", Status[Any], ChildResult)
 
