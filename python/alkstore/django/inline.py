@@ -23,7 +23,6 @@ from .connections import overwrite
 from .database import DjangoStore
 from .declarations import import_tasks_modules
 from .lifespans import project_lifespan
-from .routes import router
 
 _OUTCOME = (
     "status",
@@ -37,13 +36,13 @@ _OUTCOME = (
 
 
 @cache
-def inline_mode(settings: Callable[[], QueueSettings]) -> Inline:
+def inline_mode(find: Callable[..., Route], settings: Callable[[], QueueSettings]) -> Inline:
     """Return the instance that all threads and backends share."""
     import_tasks_modules()  # one of them may declare the hook
+    route = Route(partial(run_here, find))
 
     def describe() -> Tasks:
         declared = settings()
-        route = Route(partial(run_here, declared))
         return Tasks(lambda job: route, declared.results.values(), declared, project_lifespan())
 
     return Inline(SimpleNamespace(store=lambda tx: store), describe, raises=True)
@@ -57,9 +56,9 @@ def update_results(results: list[Any], attempts: dict[int, JobHandle[Any]]) -> N
             overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
 
 
-def run_here(settings: QueueSettings, job: JobHandle[Any]) -> None:
+def run_here(find: Callable[..., Route], job: JobHandle[Any]) -> None:
     try:
-        route = router(settings)(job)
+        route = find(job)
     except Retry as error:  # a worker would only retry a failed import, but a test should fail
         original = error.__cause__ or error
         raise original from original.__cause__

@@ -13,6 +13,7 @@ from typing import Any
 
 from django.db import connections
 
+from ..calls.arguments import seconds
 from ..engines.adapters import SQLITE
 from ..job import JobHandle, is_async
 from ..taskcore.deploy.settings import QueueSettings
@@ -44,30 +45,39 @@ def router(
 
     Without it, all handlers are sync, and use the caller's thread and connections.
     """
-    run, run_async = (_run, _run_async) if report else (_run_directly, _run_directly)
+    handlers: Any = (_run, _run_async) if report else (_run_directly, _await_directly)
+    run, run_async = map(Route, handlers)  # jobs get copies, which cost much less
 
     def notice_route(job: JobHandle[Any]) -> Route:
         if job.queue == SIGNAL_QUEUE and settings.hook is None:
             return Route(report_notice)._named("(task_finished)")
         hook = hook_function(settings.hook, job)
         chosen = run_async if is_async(hook) or wraps_async(hook) else run
-        return Route(partial(chosen, execute_hook, hook))._named("(on_dead)")
+        return Route(partial(chosen.handler, execute_hook, hook))._named("(on_dead)")
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
         task = find_task(job)
         if inspect.iscoroutinefunction(task.func) or wraps_async(task.func):
-            handler = partial(run_async, partial(execute, task), task.func)
+            chosen, function = run_async, task.func
         else:  # in a child process, the loop of the lifespans runs only during async handlers
-            in_loop = any(map(is_async_middleware, declared_middleware())) and declared_lifespans()
-            handler = partial(run_async if in_loop else run, partial(execute, task), task.call)
-        found = Route(handler, getattr(task, "timeout_s", None))
-        found._on_killed = partial(report, task) if report else None
-        return found._named(name_of(task))
+            middleware = declared_middleware() if report else ()
+            in_loop = any(map(is_async_middleware, middleware)) and declared_lifespans()
+            chosen, function = run_async if in_loop else run, task.call
+        timeout_s = getattr(task, "timeout_s", None)
+        found = chosen._with_timeout(timeout_s and seconds("timeout_s", timeout_s))
+        found.handler = partial(chosen.handler, partial(execute, task), function)
+        if report:
+            found._on_killed, found._task = partial(report, task), name_of(task)
+        return found
 
     return partial(route, notice_route, task_route)
 
 
 def _run_directly(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    execute(job, function)
+
+
+def _await_directly(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
     execute(job, _blocking(function, job))
 
 

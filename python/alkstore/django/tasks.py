@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import fields, replace
-from functools import partial
+from functools import cache, partial
 from typing import Any, ParamSpec, Protocol, Self, TypeVar, overload
 
 import django
@@ -242,7 +242,8 @@ class InlineBackend(AlkstoreBackend):
     def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
         from .inline import inline_mode, update_results  # other producers do not load the worker
 
-        update_results(results, inline_mode(queue_settings).run(jobs, raises=self._raises))
+        inline = inline_mode(_direct_router(), queue_settings)
+        update_results(results, inline.run(jobs, raises=self._raises))
 
 
 def backends() -> list[AlkstoreBackend]:
@@ -272,6 +273,11 @@ def run(job: JobHandle[Any]) -> None:
 
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
+    _direct_router()(job).handler(job)
+
+
+@cache
+def _direct_router() -> Any:
     from .routes import router  # producers do not load the worker
 
-    router(declared_settings)(job).handler(job)
+    return router(declared_settings)

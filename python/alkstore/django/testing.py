@@ -9,7 +9,7 @@ from . import store
 from .declarations import import_tasks_modules
 from .inline import run_here, savepoints
 from .lifespans import project_lifespan
-from .tasks import backends, queue_settings, queues
+from .tasks import _direct_router, backends, queue_settings, queues
 
 
 def run_tasks(*queue: str, fast_forward: bool = False) -> int:
@@ -44,7 +44,7 @@ def run_tasks(*queue: str, fast_forward: bool = False) -> int:
 
     count: int = _drain(
         store,
-        dict.fromkeys(served, partial(run_here, declared)),
+        dict.fromkeys(served, partial(run_here, _direct_router())),
         fast_forward,
         sweep,
         project_lifespan(),

@@ -36,7 +36,7 @@ class Route:
         self._task = task
         return self
 
-    def _with_timeout(self, timeout_s: float) -> Route:
+    def _with_timeout(self, timeout_s: float | None) -> Route:
         """Return a copy. Inspecting the handler again would cost as much as a short job."""
         copy = object.__new__(Route)
         copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async

@@ -169,15 +169,15 @@ def decorator(finish):
 @task
 @decorator(lambda coroutine: coroutine)
 async def traced(kind):
-    assert await current_job().heartbeat()
-    if kind == "fails":
-        raise Fail("no credit")
     if kind == "sleeps":
         try:
             await asyncio.Event().wait()
         except asyncio.CancelledError:
             record("ran", "cancelled")
             raise
+    assert await current_job().heartbeat()
+    if kind == "fails":
+        raise Fail("no credit")
 
 
 @task
