@@ -23,7 +23,8 @@ from ..taskcore.execution.routing import route
 from ..taskcore.execution.steps import wraps_async
 from ..taskcore.execution.threads import call_sync
 from ..worker import Route
-from .database import alias, fresh_connections
+from .connections import for_task
+from .database import alias
 from .declarations import declared_lifespans, declared_middleware
 from .execution import execute, find_task
 from .loops import to_sync
@@ -82,20 +83,22 @@ def _await_directly(execute: _Execute, function: Callable[..., Any], job: JobHan
 
 
 def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+    own = connections[alias()]  # only once, because the lookup is slow
     if not job._is_in_test:  # otherwise the thread and its connections are the caller's
-        _reuse_sqlite_connections()
-    with fresh_connections():
+        _reuse_sqlite_connections(own)
+    with for_task(own):
         execute(job, call)
 
 
-def _reuse_sqlite_connections() -> None:
+def _reuse_sqlite_connections(own: Any) -> None:
     """Keep the connections to alkstore's file that Django would close after every task."""
-    own = connections[alias()]
     if own.vendor == SQLITE:
         for name, database in connections.settings.items():
             is_same = str(database["NAME"]) == str(own.settings_dict["NAME"])
-            if is_same and database["CONN_MAX_AGE"] == 0 and connections[name].vendor == SQLITE:
-                reuse_connections(connections[name])
+            if is_same and database["CONN_MAX_AGE"] == 0:
+                connection = own if name == own.alias else connections[name]
+                if connection.vendor == SQLITE:
+                    reuse_connections(connection)
 
 
 async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:

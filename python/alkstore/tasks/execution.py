@@ -53,7 +53,16 @@ def router(
 
 
 def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
-    call = partial(_call, task)
+    def call(job: JobHandle[Any]) -> Any:
+        payload = None if task.middleware else job.payload  # middleware may have changed it
+        try:
+            args, kwargs = task.parameters.restore(job.payload_text, payload)
+        except WrongType as error:
+            raise Fail(str(error)) from None
+        except InvalidPayload as error:
+            raise wait_for_deploy(job, str(error)) or Fail(str(error)) from None
+        return task.function(*args, **kwargs)
+
     steps = Steps(task.name, call, task.middleware, task.retry_on)
     if task.result:
         steps.new_result = partial(AttemptResult, task.name, task.result)
@@ -73,14 +82,3 @@ async def _call_in_thread(call: Callable[[JobHandle[Any]], Any], job: JobHandle[
     """Make a call that may block before it returns a coroutine."""
     result = await in_task_thread(partial(call, job))
     return await result if inspect.isawaitable(result) else result
-
-
-def _call(task: Definition, job: JobHandle[Any]) -> Any:
-    payload = None if task.middleware else job.payload  # middleware may have changed it
-    try:
-        args, kwargs = task.parameters.restore(job.payload_text, payload)
-    except WrongType as error:
-        raise Fail(str(error)) from None
-    except InvalidPayload as error:
-        raise wait_for_deploy(job, str(error)) or Fail(str(error)) from None
-    return task.function(*args, **kwargs)

@@ -10,6 +10,7 @@ import psycopg
 import pytest
 
 from alkstore import Worker
+from alkstore.job import AttemptState
 from alkstore.worker import JobInterrupted
 from alkstore.worker.executors.processes import executor, memory, unix
 from alkstore.worker.executors.processes.interruption import Interruptions
@@ -156,7 +157,7 @@ def test_an_interruption_waits_for_the_end_of_a_message_and_is_raised_once():
             interruptions.shield(write, b"first")
         write(b"cleanup")
 
-    interruptions.call(SimpleNamespace(), None, handler)
+    interruptions.call(SimpleNamespace(_state=AttemptState()), None, handler)
     Interruptions(shared)._handle_signal(0, None)  # no handler is running
     assert sent == [b"first", b"cleanup"]
 

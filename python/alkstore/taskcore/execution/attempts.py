@@ -51,7 +51,7 @@ def running_job() -> JobHandle[Any] | None:
 
 def name_in(payload: Any) -> str:
     """Check the structure of a payload, and return the name of its task."""
-    if not isinstance(payload, dict) or not isinstance(payload.get("task"), str):
+    if not isinstance(payload, dict) or not isinstance(name := payload.get("task"), str):
         raise InvalidPayload(
             "invalid_payload: the payload must be a JSON object with the task's name as "
             f'"task", not {short_repr(payload)}'
@@ -59,10 +59,10 @@ def name_in(payload: Any) -> str:
     for key, kind, json_kind in _OPTIONAL_KEYS:
         if (value := payload.get(key)) is not None and not isinstance(value, kind):
             raise InvalidPayload(
-                f'invalid_payload: "{key}" of task {short_repr(payload["task"])} must be a JSON '
+                f'invalid_payload: "{key}" of task {short_repr(name)} must be a JSON '
                 f"{json_kind}, not {short_repr(value)}"
             )
-    return str(payload["task"])
+    return name
 
 
 def unknown_task(job: JobHandle[Any], name: str, explanation: str) -> Snooze | Retry:
