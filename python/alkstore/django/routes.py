@@ -1,0 +1,157 @@
+"""Chooses the thread and the connections with which a Django task or hook runs."""
+
+from __future__ import annotations
+
+import asyncio
+import inspect
+import sys
+from collections.abc import Callable
+from concurrent.futures import Future, ThreadPoolExecutor
+from contextvars import copy_context
+from functools import partial
+from typing import Any
+
+from django.db import connections
+
+from ..calls.arguments import seconds
+from ..engines.adapters import SQLITE
+from ..job import JobHandle, is_async
+from ..taskcore.deploy.settings import QueueSettings
+from ..taskcore.execution.dead_jobs import hook_function
+from ..taskcore.execution.middleware import is_async_middleware
+from ..taskcore.execution.routing import route
+from ..taskcore.execution.steps import wraps_async
+from ..taskcore.execution.threads import call_sync
+from ..worker import Route
+from .connections import for_task
+from .database import alias
+from .declarations import declared_lifespans, declared_middleware
+from .execution import execute, find_task
+from .loops import to_sync
+from .middleware import awaited_methods
+from .producer import name_of
+from .sqlite3.pool import reuse_connections
+from .unfinished import SIGNAL_QUEUE, execute_hook, report_notice
+
+_Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
+
+# The worker limits the concurrency. Threads are reused so that their connections can persist.
+_threads = ThreadPoolExecutor(sys.maxsize, "async task")
+
+
+def router(
+    settings: QueueSettings, report: Callable[..., None] | None = None
+) -> Callable[[JobHandle[Any]], Route]:
+    """A worker passes `report` for the tasks that cannot report their own end.
+
+    Without it, all handlers are sync, and use the caller's thread and connections.
+    """
+    handlers: Any = (_run, _run_async) if report else (_run_directly, _await_directly)
+    run, run_async = map(Route, handlers)  # jobs get copies, which cost much less
+
+    def notice_route(job: JobHandle[Any]) -> Route:
+        if job.queue == SIGNAL_QUEUE and settings.hook is None:
+            return Route(report_notice)._named("(task_finished)")
+        hook = hook_function(settings.hook, job)
+        chosen = run_async if is_async(hook) or wraps_async(hook) else run
+        return Route(partial(chosen.handler, execute_hook, hook))._named("(on_dead)")
+
+    def task_route(name: str, job: JobHandle[Any]) -> Route:
+        task = find_task(job)
+        if inspect.iscoroutinefunction(task.func) or wraps_async(task.func):
+            chosen, function = run_async, task.func
+        else:  # in a child process, the loop of the lifespans runs only during async handlers
+            middleware = declared_middleware() if report else ()
+            in_loop = any(map(is_async_middleware, middleware)) and declared_lifespans()
+            chosen, function = run_async if in_loop else run, task.call
+        timeout_s = getattr(task, "timeout_s", None)
+        found = chosen._with_timeout(timeout_s and seconds("timeout_s", timeout_s))
+        found.handler = partial(chosen.handler, partial(execute, task), function)
+        if report:
+            found._on_killed, found._task = partial(report, task), name_of(task)
+        return found
+
+    return partial(route, notice_route, task_route)
+
+
+def _run_directly(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    execute(job, function)
+
+
+def _await_directly(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    execute(job, _blocking(function, job))
+
+
+def _run(execute: _Execute, call: Callable[..., Any], job: JobHandle[Any]) -> None:
+    own = connections[alias()]  # only once, because the lookup is slow
+    if not job._is_in_test:  # otherwise the thread and its connections are the caller's
+        _reuse_sqlite_connections(own)
+    with for_task(own):
+        execute(job, call)
+
+
+def _reuse_sqlite_connections(own: Any) -> None:
+    """Keep the connections to alkstore's file that Django would close after every task."""
+    if own.vendor == SQLITE:
+        for name, database in connections.settings.items():
+            is_same = str(database["NAME"]) == str(own.settings_dict["NAME"])
+            if is_same and database["CONN_MAX_AGE"] == 0:
+                connection = own if name == own.alias else connections[name]
+                if connection.vendor == SQLITE:
+                    reuse_connections(connection)
+
+
+async def _run_async(execute: _Execute, function: Callable[..., Any], job: JobHandle[Any]) -> None:
+    """Run a task in a thread, and pass the worker's cancellation on to its coroutine.
+
+    The task gets a thread for its ORM calls. As a plain async handler, it would share one thread
+    and one connection with all others. It also gets its own event loop, unless a lifespan is async.
+    """
+    stop: Future[None] = Future()
+    run = partial(_run, execute, _blocking(function, job, stop), job)
+
+    def cancel() -> None:
+        job._state.is_cancelled = True
+        stop.cancel()
+
+    if not is_async(function):
+        try:
+            await call_sync(run, job, cancel)
+        finally:
+            stop.cancel()  # a child process interrupts only the thread that waits
+        return
+    finished = asyncio.wrap_future(_threads.submit(copy_context().run, run))
+    try:
+        await asyncio.shield(finished)
+    except asyncio.CancelledError:
+        cancel()
+        await finished
+
+
+def _blocking(function: Any, job: JobHandle[Any], stop: Future[None] | None = None) -> Any:
+    """Return a version of a function that runs to its end, or until `stop` is cancelled."""
+
+    def call_decorated(*args: Any, **kwargs: Any) -> Any:
+        if not inspect.isawaitable(value := function(*args, **kwargs)):
+            return value
+        with awaited_methods(job):
+            return to_sync(_await)(stop, lambda: value)
+
+    if is_async(function):
+        return partial(to_sync(_await), stop, function)
+    return call_decorated if wraps_async(function) else function
+
+
+async def _await(stop: Future[None] | None, function: Any, /, *args: Any, **kwargs: Any) -> Any:
+    stopped, running = asyncio.wrap_future(stop or Future()), asyncio.current_task()
+    assert running is not None
+
+    def cancel(_: object) -> None:
+        running.cancel()
+
+    stopped.add_done_callback(cancel)
+    try:
+        return await function(*args, **kwargs)
+    finally:
+        stopped.remove_done_callback(cancel)
+        stopped.cancel()  # detaches it from this loop, which is about to close
