@@ -20,7 +20,8 @@ unexport PYTHONDONTWRITEBYTECODE
 	test-python test-postgres test-front test-citus test-clients coverage matrix matrix-sqlite matrix-others test-docker docs torture \
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
-	test-newest-python test-oldest-libraries test-windows compare sustained instructions
+	test-newest-python test-oldest-libraries test-windows compare sustained instructions generate \
+	test-setup test-quick-sql test-quick-python test-large-payloads
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -41,15 +42,27 @@ $(DEMO_READY): pyproject.toml $(shell find python sql -name '*.py' -o -name '*.s
 demo: $(DEMO_READY) ## Run the demo on SQLite (options: DIR=folder, ALKSTORE_URL=postgresql://...)
 	$(DEMO_VENV)/bin/python examples/demo.py
 
-# apt-get runs beside pip. The two SQL suites then use the CPU time that pytest leaves idle.
-test: ## Test every feature on SQLite and a temporary PostgreSQL server (option: PG=14 to 18)
+# The SQL suites use the CPU time that pytest leaves idle.
+test: test-setup ## Test every feature on SQLite and a temporary PostgreSQL server (option: PG=14 to 18)
+	$(MAKE) --no-print-directory --jobs=3 quietly-test-sql-postgres quietly-test-sql-sqlite test-python \
+		TIER='not slow' SQL_OPTIONS=--skip-large
+
+test-quick: test-setup ## Run a few tests of every feature on both engines, in about a minute
+	$(MAKE) --no-print-directory --jobs=2 quietly-test-quick-sql test-quick-python
+
+test-quick-sql:
+	$(PY) -m tests.harness.sqlite_tap --skip-large --quick
+	$(PY) -m tests.harness.pgtap --skip-large --quick
+
+# Every process collects all files, so more processes would cost more time than they save.
+test-quick-python:
+	$(PYTEST) -n 3 --quick
+
+# apt-get runs beside pip.
+test-setup:
 	@$(CHECK_PYTHON)
 	$(PYTHON) $(INSTALL_PACKAGES) venv
 	$(MAKE) --no-print-directory --jobs=2 venv test-packages
-	$(MAKE) --no-print-directory --jobs=3 quietly-test-sql-postgres quietly-test-sql-sqlite test-python TIER='not slow'
-
-# Earlier releases had this name for the fast tests.
-test-quick: test
 
 test-packages:
 	$(PYTHON) $(INSTALL_PACKAGES) sqlite3 pgtap
@@ -66,7 +79,7 @@ OUTPUT_SYNC := $(if $(filter output-sync,$(.FEATURES)),--output-sync=recurse)
 
 # The targets on one line run at once, because a torture test spends much of its time waiting.
 test-slow:
-	$(MAKE) --no-print-directory test-python TIER=slow
+	$(MAKE) --no-print-directory quietly-test-large-payloads test-python TIER=slow
 	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-sqlite torture-postgres
 	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-app-sqlite torture-app-postgres
 	$(MAKE) --no-print-directory $(OUTPUT_SYNC) torture-django-sqlite torture-django-postgres
@@ -82,6 +95,7 @@ lint: venv ## Run the linters and the type checker
 	$(PY) -m ruff format --check .
 	$(PY) -m mypy
 	$(PY) -m tests.lint
+	$(PY) -m tests.generate --check
 	$(VENV)/bin/hadolint tests/sql/docker/Dockerfile
 
 build: ## Build the single-file installers and migrations as build/alkstore-*.sql
@@ -108,7 +122,12 @@ $(VENV_READY): pyproject.toml sql/postgres/core/version.sql
 	touch $@
 
 test-sql-sqlite: venv
-	$(PY) -m tests.harness.sqlite_tap
+	$(PY) -m tests.harness.sqlite_tap $(SQL_OPTIONS)
+
+# The SQL tests that `make test` skips.
+test-large-payloads: venv
+	$(PY) -m tests.harness.sqlite_tap tests/sql/sqlite/core/large_payloads.sql
+	$(PY) -m tests.harness.pgtap --only-large
 
 # The same suite in the shell and with other libraries and pragmas, and its coverage of the triggers.
 test-sqlite-configurations: venv
@@ -120,7 +139,7 @@ test-sqlite-configurations: venv
 test-sql-postgres: venv
 	$(PY) $(INSTALL_PACKAGES) pgtap
 	$(PY) $(INSTALL_PACKAGES) --optional plpgsql_check
-	$(PY) -m tests.harness.pgtap
+	$(PY) -m tests.harness.pgtap $(SQL_OPTIONS)
 	$(PY) -m tests.harness.isolation
 
 # Four processes, because tests spend much of their time waiting. A file's tests run together to share fixtures.
@@ -242,10 +261,12 @@ matrix-others:
 		$(MAKE) --no-print-directory test-sql-postgres PG=$$major || exit 1; \
 	done
 
-# Regenerates the reference pages and builds the manual as build/site/site/index.html.
-docs: venv
-	$(PY) docs/site/python_reference.py
-	$(PY) -m docs.site.sql_reference
+# Rewrites the generated lists and reference pages. `make lint` fails if they are out of date.
+generate: venv
+	$(PY) -m tests.generate
+
+# Builds the manual as build/site/site/index.html.
+docs: generate
 	$(PY) docs/site/build.py
 
 # Uses the official PostgreSQL images. Set COMPOSE=docker-compose for the older command.

@@ -16,6 +16,7 @@ import sys
 from pathlib import Path
 
 from tests.harness.pgtap import INSTALL, ROOT, psql
+from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.server import installed_file, server_url
 
 SUITE = ROOT / "tests/sql/isolation"
@@ -85,4 +86,5 @@ def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    with temporary_files_in_ram():
+        sys.exit(main(sys.argv[1:]))

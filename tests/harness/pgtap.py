@@ -1,25 +1,29 @@
 """Runs the pgTAP suite in tests/sql/postgres with pg_prove.
 
-    python -m tests.harness.pgtap [FILE...]
+    python -m tests.harness.pgtap [--skip-large | --only-large] [--quick] [FILE...]
 
 The tests run in a temporary database, in which psql has installed alkstore and pgTAP.
 """
 
 from __future__ import annotations
 
+import argparse
 import os
 import shutil
 import subprocess
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
+from itertools import groupby
 from pathlib import Path
 
+from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.server import server_url
 from tests.harness.system_packages import pgtap_sql
 
 ROOT = Path(__file__).resolve().parents[2]
 SUITE = ROOT / "tests/sql/postgres"
+LARGE = SUITE / "core/payload.sql"
 # tests.harness.coverage sets this variable to an installer whose functions have probes.
 INSTALL_VARIABLE = "ALKSTORE_TEST_INSTALLER"
 INSTALL = Path(os.environ.get(INSTALL_VARIABLE, ROOT / "sql/postgres/install.sql"))
@@ -71,17 +75,28 @@ def prove(url: str, files: Sequence[Path]) -> int:
 
 
 def main(arguments: list[str]) -> int:
-    files = [Path(argument) for argument in arguments] or suite()
+    parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
+    parser.add_argument("--skip-large", action="store_true", help="skip core/payload.sql")
+    parser.add_argument("--only-large", action="store_true", help="run only that file")
+    parser.add_argument("--quick", action="store_true", help="run the first file of each directory")
+    parser.add_argument("files", nargs="*", type=Path)
+    options = parser.parse_args(arguments)
+    files = [LARGE] if options.only_large else options.files or suite()
+    if options.skip_large:
+        files = [file for file in files if file != LARGE]
+    if options.quick:
+        files = [next(group) for _, group in groupby(files, key=lambda file: file.parent)]
     if not files:
         sys.exit(f"no test under {SUITE}")
     if not (pgtap_sql() and shutil.which("pg_prove")):
         if shutil.which("apt-get"):
             sys.exit("pgTAP is missing. Run: python3 -m tests.harness.system_packages pgtap")
         print("SKIPPED: the pgTAP suite needs pgTAP and pg_prove; see docs/development.md")
-        return 1 if arguments else 0
+        return 1 if options.files else 0
     with server_url() as server, database(server) as url:
         return prove(url, files)
 
 
 if __name__ == "__main__":
-    sys.exit(main(sys.argv[1:]))
+    with temporary_files_in_ram():
+        sys.exit(main(sys.argv[1:]))

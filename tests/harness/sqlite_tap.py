@@ -2,7 +2,7 @@
 
     python -m tests.harness.sqlite_tap
         [--apsw] [--file | --attached | --shell] [--pragma NAME=VALUE]… [--from RELEASE]
-        [--skip-large] [FILE…]
+        [--skip-large] [--quick] [FILE…]
     python -m tests.harness.sqlite_tap [--apsw] --compare-upgrades
 
 A test file is a script for the sqlite3 shell, with each statement's expected result in comments:
@@ -36,6 +36,7 @@ import tempfile
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import closing
 from dataclasses import dataclass, field
+from itertools import groupby
 from pathlib import Path
 from typing import Any
 
@@ -315,6 +316,7 @@ def main(arguments: list[str]) -> int:
         help="install this release first, then upgrade",
     )
     parser.add_argument("--skip-large", action="store_true", help="skip large_payloads.sql")
+    parser.add_argument("--quick", action="store_true", help="run the first test of each file")
     where.add_argument(
         "--compare-upgrades",
         action="store_true",
@@ -351,6 +353,8 @@ def main(arguments: list[str]) -> int:
     except BadTest as error:
         print(f"Bail out! {error}")
         return 1
+    if options.quick:
+        tests = [next(group) for _, group in groupby(tests, key=lambda test: test[0])]
     with closing(driver.open(setup)) as template, tempfile.TemporaryDirectory() as folder:
         print(f"# SQLite {'of the shell' if options.shell else version(driver, template)}")
         for number, (file, test) in enumerate(tests, start=1):

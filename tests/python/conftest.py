@@ -26,6 +26,8 @@ from tests.python.helpers.commands import Command, run
 from tests.python.helpers.consumers import ConsumerSpy
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.shared_sqlite import connect
+from tests.python.helpers.sqlite_copies import copying
+from tests.python.helpers.tiers import TESTS, is_slow, quick_tests
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate
 
@@ -33,45 +35,8 @@ from tests.python.helpers.workers import LONG_S, Gate
 # directories explicitly.
 collect_ignore = ["clients", "windows"]
 
-# The tests in these directories and files get the `slow` marker, so `make test` leaves them to
-# `make test-all`. Every feature needs some tests that are not slow.
-SLOW = (
-    "documents/",
-    "sql/",
-    "tools/",
-    # Upgrades, crashes and network faults
-    "binding/test_concurrency.py",
-    "binding/test_missing_objects.py",
-    "binding/test_releases.py",
-    "engines/postgres/test_connections.py",
-    "engines/postgres/test_error_recovery.py",
-    "engines/postgres/test_network_faults.py",
-    "engines/postgres/test_network_partition.py",
-    "engines/postgres/test_standby.py",
-    "engines/postgres/test_worker.py",
-    "engines/sqlite/test_many_processes.py",
-    "worker/test_process.py",
-    "worker/test_rare_failures.py",
-    # Costs
-    "binding/test_idle.py",
-    "consume/test_large_events.py",
-    "ops/test_batch_costs.py",
-    "ops/test_job_search_costs.py",
-    # Other programs
-    "engines/sqlite/test_libraries.py",
-    "ops/test_alert_rules.py",
-    "tasks/test_typing.py",
-    "web/test_browser.py",
-    "web/test_reverse_proxy.py",
-    # Many processes or combinations
-    "cli/test_database_selection.py",
-    "cli/test_doctor_remedies.py",
-    "django/test_worker.py",
-    "runner/command/test_shutdown.py",
-    "worker/test_child_process_programs.py",
-    "worker/test_child_processes.py",
-    "worker/test_isolation.py",
-)
+# These tests use SQLite databases, but do not test how they are created.
+ON_SQLITE_COPIES = {"calls", "consume", "ops", "runner", "taskcore", "tasks", "web", "worker"}
 
 _numbers = itertools.count(1)
 
@@ -150,15 +115,30 @@ def pytest_addoption(parser: pytest.Parser) -> None:
         action="store_true",
         help="run tests/python/front and the engine-independent tests through a PL/Proxy router",
     )
+    parser.addoption(
+        "--quick",
+        action="store_true",
+        help="run only the first test of each file on each engine, and no slow tests",
+    )
+
+
+def pytest_ignore_collect(collection_path: Path, config: pytest.Config) -> bool | None:
+    """Skip files whose tests would all be deselected, because every process would import them."""
+    if collection_path == TESTS / "front" and not config.option.front:
+        return True
+    only_fast = config.option.quick or config.option.markexpr == "not slow and not matrix"
+    return True if only_fast and is_slow(collection_path) else None
 
 
 def pytest_itemcollected(item: pytest.Item) -> None:
-    if item.nodeid.removeprefix("tests/python/").startswith(SLOW):
+    if is_slow(item.path, item.name.partition("[")[0]):
         item.add_marker(pytest.mark.slow)
 
 
 def pytest_collection_modifyitems(config: pytest.Config, items: list[pytest.Item]) -> None:
     items[:] = select_tests(items, config.option.front)
+    if config.option.quick:
+        items[:] = quick_tests(items)
 
 
 @pytest.fixture(autouse=True)
@@ -225,6 +205,13 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
     path = tmp_path_factory.mktemp("template") / "template.db"
     alkstore.open(path).close()
     return path
+
+
+@pytest.fixture(autouse=True, scope="module")
+def sqlite_copies(request: pytest.FixtureRequest, sqlite_template: Path) -> Iterator[None]:
+    directory = request.path.relative_to(TESTS).parts[0]
+    with copying(sqlite_template) if directory in ON_SQLITE_COPIES else nullcontext():
+        yield
 
 
 @pytest.fixture

@@ -60,7 +60,11 @@ def the_exactly_once_loop_may_skip_events():
 
 
 def run():
-    install_joins_an_open_transaction()
-    a_lost_connection_is_unavailable()
-    the_exactly_once_loop_may_skip_events()
+    for case in (
+        install_joins_an_open_transaction,
+        a_lost_connection_is_unavailable,
+        the_exactly_once_loop_may_skip_events,
+    ):
+        print("case:", case.__name__, flush=True)
+        case()
     print("all cases passed")

@@ -203,18 +203,23 @@ def actions_work_under_asgi():
 configure()
 for alias in settings.DATABASES:
     manage("migrate", "--database", alias)
+print("case: management_commands_work", flush=True)
 management_commands_work()
 if AUTH == "with auth":
     from django.contrib import admin
 
     urlpatterns += [path("admin/", admin.site.urls), path("jobs/", include("alkstore.django.urls"))]
-    permissions_outlast_cleanups_and_appear_in_the_admin()
-    the_admin_and_the_dashboard_link_to_each_other()
-    each_user_has_the_access_that_was_granted()
-    the_403_page_names_the_permission_and_the_setting()
-    the_setting_admits_all_staff()
-    proxy_settings_apply()
-    request_bodies_reach_the_dashboard()
-    actions_work_under_asgi()
-    only_an_operator_controls_schedules()
+    for case in (
+        permissions_outlast_cleanups_and_appear_in_the_admin,
+        the_admin_and_the_dashboard_link_to_each_other,
+        each_user_has_the_access_that_was_granted,
+        the_403_page_names_the_permission_and_the_setting,
+        the_setting_admits_all_staff,
+        proxy_settings_apply,
+        request_bodies_reach_the_dashboard,
+        actions_work_under_asgi,
+        only_an_operator_controls_schedules,
+    ):
+        print("case:", case.__name__, flush=True)
+        case()
 print("all cases passed")

@@ -4,18 +4,19 @@ from __future__ import annotations
 
 import pytest
 
-from tests.python.helpers.django_example import database, manage, output, python
+from tests.python.helpers.case_files import run_cases
+from tests.python.helpers.django_example import database, manage, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
 
 
 def test_the_store_runs_on_the_django_connection(manage):
     program = "import connection_cases; connection_cases.run()"
-    assert "all cases passed" in output(manage("shell", "--command", program))
+    assert "all cases passed" in run_cases(manage("shell", "--command", program))
 
 
 @pytest.fixture
-def run_cases(python, manage, monkeypatch, tmp_path):
+def run_modules(python, manage, monkeypatch, tmp_path):
     """Runs test modules of the project in two_databases/. `manage` sets the environment."""
     (tmp_path / "login").touch()
     monkeypatch.setenv("DJANGO_SETTINGS_MODULE", "two_databases.settings")
@@ -23,15 +24,15 @@ def run_cases(python, manage, monkeypatch, tmp_path):
 
     def run(*modules):
         labels = [f"two_databases.{module}" for module in modules]
-        command = [python, "-m", "django", "test", "--noinput", *labels]
-        assert "\nOK" in output(command)
+        command = [python, "-m", "django", "test", "--noinput", "-v2", *labels]
+        assert "\nOK" in run_cases(command)
 
     return run
 
 
 @pytest.mark.slow
-def test_alkstore_works_in_a_second_database(run_cases):
-    run_cases("store_cases", "connections_cases")
+def test_alkstore_works_in_a_second_database(run_modules):
+    run_modules("store_cases", "connections_cases")
 
 
 @pytest.mark.slow
@@ -40,6 +41,6 @@ def test_alkstore_works_in_a_second_database(run_cases):
     [("here", "sqlite", "mirror"), ("here", "postgres", "same")],
     indirect=["python"],
 )
-def test_two_aliases_can_share_a_test_database(run_cases, monkeypatch, alias):
+def test_two_aliases_can_share_a_test_database(run_modules, monkeypatch, alias):
     monkeypatch.setenv("ALKSTORE_ALIAS", alias)
-    run_cases("shared_cases")
+    run_modules("shared_cases")

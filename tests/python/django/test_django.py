@@ -23,6 +23,7 @@ import alkstore
 from alkstore.testing import enqueued
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
+from tests.python.helpers.case_files import run_cases
 from tests.python.helpers.django_example import EXAMPLE, Manage, output, running
 from tests.python.helpers.django_example import database as database
 from tests.python.helpers.django_example import manage as manage
@@ -33,7 +34,9 @@ from tests.python.helpers.waiting import until
 
 
 def test_the_example_projects_tests_pass(manage: Manage) -> None:
-    assert "\nOK" in output(manage("test", "--noinput", "shop", "promises", "check_cases"))
+    assert "\nOK" in run_cases(
+        manage("test", "--noinput", "-v2", "shop", "promises", "check_cases")
+    )
 
 
 @pytest.mark.slow

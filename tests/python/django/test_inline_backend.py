@@ -5,13 +5,14 @@ from pathlib import Path
 
 import pytest
 
+from tests.python.helpers.case_files import run_cases
 from tests.python.helpers.django_example import database, manage, output, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
 
 
 def test_tasks_run_without_a_worker(manage):
-    assert "\nOK" in output(manage("test", "--noinput", "inline_cases"))
+    assert "\nOK" in run_cases(manage("test", "--noinput", "-v2", "inline_cases"))
 
 
 @pytest.mark.slow

@@ -4,7 +4,8 @@ import sys
 
 import pytest
 
-from tests.python.helpers.django_example import Manage, output
+from tests.python.helpers.case_files import run_cases
+from tests.python.helpers.django_example import Manage
 from tests.python.helpers.django_example import database as database
 from tests.python.helpers.django_example import manage as manage
 
@@ -15,4 +16,4 @@ def python() -> str:
 
 
 def test_both_task_apis_agree(manage: Manage) -> None:
-    assert "\nOK" in output(manage("test", "--noinput", "parity_cases"))
+    assert "\nOK" in run_cases(manage("test", "--noinput", "-v2", "parity_cases"))

@@ -1,8 +1,6 @@
 """The dashboard's permissions and request bridge; the cases are in permission_cases.py."""
 
 import json
-import os
-import subprocess
 import sys
 import sysconfig
 from pathlib import Path
@@ -11,12 +9,13 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.harness.pythons import ROOT
+from tests.python.helpers.case_files import run_cases
 from tests.python.helpers.django_example import database, python
 
 __all__ = ["database", "python"]  # fixtures
 
 
-def run_cases(python, database, *arguments):
+def run_script(python, database, *arguments):
     if "://" in database:
         options = conninfo_to_dict(database)
         settings = {"ENGINE": "postgresql", "NAME": options.pop("dbname"), "OPTIONS": options}
@@ -25,14 +24,8 @@ def run_cases(python, database, *arguments):
         settings = {"ENGINE": "sqlite3", "NAME": database, "OPTIONS": options}
     settings["ENGINE"] = f"django.db.backends.{settings['ENGINE']}"
     script = Path(__file__).with_name("permission_cases.py")
-    done = subprocess.run(
-        [python, script, json.dumps(settings), sysconfig.get_path("purelib"), *arguments],
-        env=os.environ | {"PYTHONPATH": str(ROOT / "python")},
-        capture_output=True,
-        text=True,
-        timeout=240,
-    )
-    assert (done.returncode, done.stdout) == (0, "all cases passed\n"), done.stderr
+    command = [python, script, json.dumps(settings), sysconfig.get_path("purelib"), *arguments]
+    assert "all cases passed\n" in run_cases(["env", f"PYTHONPATH={ROOT / 'python'}", *command])
 
 
 @pytest.mark.parametrize(
@@ -42,9 +35,9 @@ def run_cases(python, database, *arguments):
 )
 def test_the_dashboard_enforces_permissions(python, database, engine):
     # On SQLite, alkstore is in a second database, whose write lock ATOMIC_REQUESTS would hold.
-    run_cases(python, database, "jobs" if engine == "sqlite" else "default", "with auth")
+    run_script(python, database, "jobs" if engine == "sqlite" else "default", "with auth")
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_a_project_without_auth(database):
-    run_cases(sys.executable, database, "default", "without auth")
+    run_script(sys.executable, database, "default", "without auth")

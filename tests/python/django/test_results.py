@@ -4,7 +4,8 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.helpers.django_example import Manage, database, manage, output, python
+from tests.python.helpers.case_files import run_cases
+from tests.python.helpers.django_example import Manage, database, manage, python
 
 __all__ = ["database", "manage", "python"]  # fixtures
 
@@ -20,5 +21,5 @@ TASKS["default"]["OPTIONS"] = {"max_attempts": 1, "visibility_timeout_s": 30}
 def test_results(manage: Manage, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "result_settings.py").write_text(SETTINGS)
     monkeypatch.setenv("PYTHONPATH", str(tmp_path), prepend=":")
-    command = manage("test", "--noinput", "--settings=result_settings", "result_cases")
-    assert "\nOK" in output(command)
+    command = manage("test", "--noinput", "-v2", "--settings=result_settings", "result_cases")
+    assert "\nOK" in run_cases(command)

@@ -11,6 +11,7 @@ import pytest
 import alkstore
 from alkstore.testing import enqueued
 from tests.harness.pythons import ROOT
+from tests.python.helpers.case_files import run_cases
 
 SETTINGS = """
 INSTALLED_APPS = ["alkstore.django", "blog"]
@@ -63,7 +64,7 @@ def manage(backend, *arguments):
 
 
 def test_the_engine_reuses_connections():
-    assert "\nOK" in run(Path(__file__).with_name("reuse_cases.py"))
+    assert "\nOK" in run_cases([sys.executable, Path(__file__).with_name("reuse_cases.py"), "-v"])
 
 
 @pytest.mark.parametrize(

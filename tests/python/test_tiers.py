@@ -1,0 +1,63 @@
+"""The lists and rules that select tests. These checks are here because tools/ is slow."""
+
+import re
+import subprocess
+from pathlib import Path
+
+from tests.python.helpers.tiers import SLOW, TESTS, is_slow
+
+ROOT = TESTS.parents[1]
+
+
+def names_in(file: Path) -> list[str]:
+    return re.findall(r"^ *def (test_\w+)", file.read_text(), re.MULTILINE)
+
+
+def exists(entry: str) -> bool:
+    path, _, test = entry.partition("::")
+    return (TESTS / path).exists() and (not test or test in names_in(TESTS / path))
+
+
+def test_slow_txt_names_existing_tests_and_leaves_some_in_each_file_and_directory():
+    assert [entry for entry in SLOW if not exists(entry)] == []
+    files = set(TESTS.rglob("test_*.py"))
+    fast = {file for file in files if not all(is_slow(file, name) for name in names_in(file))}
+    assert {TESTS / entry.partition("::")[0] for entry in SLOW if "::" in entry} <= fast
+    directories = {file.parent for file in files if not is_slow(file.parent)}
+    assert directories == {file.parent for file in fast}
+
+
+def test_the_makefile_names_existing_tests():
+    targets = "test-postgres test-front test-oldest-libraries test-citus test-large-payloads"
+    command = ["make", "--dry-run", *targets.split()]
+    commands = subprocess.check_output(command, cwd=ROOT, text=True, stderr=subprocess.STDOUT)
+    entries = re.findall(r"\btests/(\S+)", commands)
+    assert "python/worker/test_worker.py" in entries
+    assert [entry for entry in entries if not exists(f"../{entry}")] == []
+
+
+def test_the_quick_tier_has_the_first_fast_test_of_each_file_on_each_engine(pytester):
+    pytester.makeini("[pytest]\nmarkers = slow")
+    pytester.makeconftest("""
+        from tests.python.helpers.tiers import quick_tests
+
+        def pytest_collection_modifyitems(items):
+            items[:] = quick_tests(items)
+    """)
+    pytester.makepyfile(
+        test_a="""
+            import pytest
+
+            @pytest.mark.slow
+            def test_slow(): ...
+
+            @pytest.mark.parametrize("engine", ["sqlite", "postgres"])
+            def test_both(engine): ...
+
+            def test_later(databases): ...
+        """,
+        test_b="def test_first(): ...\ndef test_second(): ...\ndef test_server(databases): ...",
+    )
+    items, _ = pytester.inline_genitems("--disable-plugin-autoload")
+    expected = ["test_both[sqlite]", "test_both[postgres]", "test_first", "test_server"]
+    assert [item.name for item in items] == expected
