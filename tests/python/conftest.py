@@ -10,8 +10,11 @@ import shutil
 import signal
 from collections.abc import Generator, Iterator
 from contextlib import closing, nullcontext, suppress
+from functools import partial
 from pathlib import Path
+from unittest.mock import patch
 
+import jinja2
 import psycopg
 import pytest
 
@@ -211,6 +214,15 @@ def sqlite_template(tmp_path_factory: pytest.TempPathFactory) -> Path:
 def sqlite_copies(request: pytest.FixtureRequest, sqlite_template: Path) -> Iterator[None]:
     directory = request.path.relative_to(TESTS).parts[0]
     with copying(sqlite_template) if directory in ON_SQLITE_COPIES else nullcontext():
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
+def compiled_templates(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Compile the dashboard's templates once, instead of once for each application."""
+    cache = jinja2.FileSystemBytecodeCache(str(tmp_path_factory.mktemp("jinja")))
+    environment = partial(jinja2.Environment, bytecode_cache=cache)
+    with patch("alkstore.web.rendering.Environment", environment):
         yield
 
 

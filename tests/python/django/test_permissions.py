@@ -30,7 +30,11 @@ def run_script(python, database, *arguments):
 
 @pytest.mark.parametrize(
     ("python", "engine"),
-    [("here", "sqlite"), ("here", "postgres"), ("3.12", "sqlite")],
+    [
+        pytest.param("here", "sqlite", marks=pytest.mark.slow),
+        ("here", "postgres"),
+        pytest.param("3.12", "sqlite", marks=pytest.mark.slow),
+    ],
     indirect=True,
 )
 def test_the_dashboard_enforces_permissions(python, database, engine):
