@@ -58,6 +58,7 @@ def test_the_quick_tier_has_the_first_fast_test_of_each_file_on_each_engine(pyte
         """,
         test_b="def test_first(): ...\ndef test_second(): ...\ndef test_server(databases): ...",
     )
-    items, _ = pytester.inline_genitems("--disable-plugin-autoload")
+    run = pytester.inline_run("--collect-only", "--disable-plugin-autoload")
+    items = run.getcall("pytest_collection_finish").session.items
     expected = ["test_both[sqlite]", "test_both[postgres]", "test_first", "test_server"]
     assert [item.name for item in items] == expected
