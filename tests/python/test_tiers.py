@@ -58,7 +58,10 @@ def test_the_quick_tier_has_the_first_fast_test_of_each_file_on_each_engine(pyte
         """,
         test_b="def test_first(): ...\ndef test_second(): ...\ndef test_server(databases): ...",
     )
+    for name in "cd":
+        pytester.makepyfile(**{f"web/test_{name}": (pytester.path / "test_a.py").read_text()})
     run = pytester.inline_run("--collect-only", "--disable-plugin-autoload")
     items = run.getcall("pytest_collection_finish").session.items
     expected = ["test_both[sqlite]", "test_both[postgres]", "test_first", "test_server"]
+    expected += ["test_both[sqlite]", "test_both[postgres]"]  # the files in web/ alternate
     assert [item.name for item in items] == expected

@@ -9,6 +9,12 @@ import pytest
 
 TESTS = Path(__file__).parents[1]
 
+# These tests are expensive, and the layers below them are tested on both engines. In the quick
+# tier, the files of each of these directories alternate between the engines.
+_ALTERNATING = ("cli", "django", "web")
+# This file compares two APIs, each of which has its own tests.
+_NOT_QUICK = TESTS / "django/test_parity.py"
+
 
 def _read_slow() -> frozenset[str]:
     """Return the entries of slow.txt, as "directory/", "file" or "file::test"."""
@@ -38,7 +44,12 @@ def quick_tests(items: list[pytest.Function]) -> list[pytest.Function]:
     for item in items:
         if not (item.get_closest_marker("slow") or item.get_closest_marker("matrix")):
             first.setdefault((item.path, _uses_postgres(item)), item)
-    return list(first.values())
+    for directory in _ALTERNATING:
+        files = {file for file, _ in first if file.parent.name == directory}
+        on_both = sorted(file for file in files if (file, True) in first and (file, False) in first)
+        for number, file in enumerate(on_both):
+            del first[file, number % 2 == 0]
+    return [item for item in first.values() if item.path != _NOT_QUICK]
 
 
 def _uses_postgres(item: pytest.Function) -> bool:
