@@ -1,14 +1,55 @@
-"""Keeps the statements of a batch or a continuation together in the caller's transaction."""
+"""Transaction control: savepoints, settings, and scripts that must not commit in part."""
 
-from collections.abc import Callable
+from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
 from typing import TypeVar
 
 from ..errors import InvalidOption
-from . import Call, Calls, Script, value
+from . import Call, Calls, Execute, Script, no_rows, value
 
 T = TypeVar("T")
+
+# Settings of a PostgreSQL transaction.
+READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_rows)
+SHORT_LOCK_TIMEOUT: Call[object] = Call(
+    "SELECT set_config('lock_timeout', '100ms', true)", (), list
+)
+
+_WRITE_NOTHING: Call[object] = Call(
+    "INSERT INTO alkstore_enqueue(queue) SELECT NULL WHERE 0", (), list
+)
+
+
+class Savepoint:
+    """The statements of a named savepoint."""
+
+    def __init__(self, name: str) -> None:
+        self.begin = Call(f"SAVEPOINT {name}", (), no_rows)
+        self.rollback = Call(f"ROLLBACK TO {name}", (), no_rows)
+        self.release = Call(f"RELEASE {name}", (), no_rows)
+
+    def around(self, script: Script[T]) -> Script[T]:
+        """Run a script, and undo its changes if it fails or is interrupted."""
+        try:
+            yield self.begin
+            result = yield from script
+            yield self.release
+        except GeneratorExit:
+            raise
+        except BaseException:
+            yield from self.undo()
+            raise
+        return result
+
+    def undo(self) -> Script[None]:
+        """Roll back and release the savepoint after an error, without hiding that error."""
+        with suppress(Exception):  # some errors roll back the whole transaction
+            yield self.rollback
+            yield self.release
+
+
+_BATCH = Savepoint("alkstore_batch")
 
 
 def atomically(
@@ -40,18 +81,33 @@ def _in_transaction(script: Callable[[], Script[T]]) -> Script[T]:
 def _in_savepoint(script: Callable[[], Script[T]]) -> Script[T]:
     # sqlite3 begins the caller's transaction only at a write. A savepoint before that would be
     # a transaction of its own, as it is in autocommit mode, and survive the caller's rollback.
-    write_nothing = Call("INSERT INTO alkstore_enqueue(queue) SELECT NULL WHERE 0", (), list)
-    yield write_nothing
+    yield _WRITE_NOTHING
+    return (yield from _BATCH.around(_with_write_lock(script)))
+
+
+def _with_write_lock(script: Callable[[], Script[T]]) -> Script[T]:
+    yield _WRITE_NOTHING  # after a read, SQLite would not wait for the write lock
+    return (yield from script())
+
+
+def allows_savepoints(calls: Calls, execute: Execute) -> bool:
+    """False in PostgreSQL's autocommit mode."""
     try:
-        yield Call("SAVEPOINT alkstore_batch", (), list)
-        yield write_nothing  # after a read, SQLite would not wait for the write lock
-        result = yield from script()
-        yield Call("RELEASE alkstore_batch", (), list)
-    except GeneratorExit:
-        raise
-    except BaseException:
-        with suppress(Exception):  # some errors roll back the whole transaction
-            yield Call("ROLLBACK TO alkstore_batch", (), list)
-            yield Call("RELEASE alkstore_batch", (), list)
-        raise
-    return result
+        atomically(calls, Call("SELECT 1", (), list).as_script)(execute)
+    except InvalidOption:
+        return False
+    return True
+
+
+def install_if_absent(statements: Callable[[], Iterable[str]]) -> Call[None]:
+    """Install the whole SQLite schema in the caller's transaction, or none of it."""
+
+    def install() -> Script[None]:
+        for statement in statements():
+            yield Call(statement, (), list)
+
+    def script() -> Script[None]:
+        if not (yield Call("SELECT 1 FROM sqlite_master WHERE name = 'alkstore_jobs'", (), list)):
+            yield from Savepoint("alkstore_first_use").around(install())
+
+    return Call("", (), no_rows, script=script)

@@ -8,7 +8,7 @@ from contextvars import copy_context
 from typing import TYPE_CHECKING, Any, NamedTuple
 
 from ..awaited import AsyncStore
-from ..calls import Call, Script
+from ..calls.atomic import install_if_absent
 from ..calls.methods import execute_in_tx
 from ..engines.async_bridge import DedicatedThread, run_in_thread
 from ..engines.installers import migration_statements
@@ -20,6 +20,8 @@ if TYPE_CHECKING:
     from ..taskcore.inline import Inline
 
 _MAIN, _DETACHED = "main", "detached"
+# While the caller's transaction holds the write lock, no other connection can install the schema.
+_INSTALL = install_if_absent(lambda: migration_statements("sqlite"))
 
 
 class _Opened(NamedTuple):
@@ -119,21 +121,3 @@ class Database:
         if kept is not opened:
             store.close()
         return kept
-
-
-def _install_if_absent() -> Script[None]:
-    """Install the SQLite schema in the caller's transaction, since no other connection can."""
-    if (yield Call("SELECT 1 FROM sqlite_master WHERE name = 'alkstore_jobs'", (), list)):
-        return
-    yield Call("SAVEPOINT alkstore_first_use", (), list)
-    try:
-        for statement in migration_statements("sqlite"):
-            yield Call(statement, (), list)
-    except Exception:
-        yield Call("ROLLBACK TO alkstore_first_use", (), list)
-        yield Call("RELEASE alkstore_first_use", (), list)
-        raise
-    yield Call("RELEASE alkstore_first_use", (), list)
-
-
-_INSTALL: Call[None] = Call("", (), lambda rows: None, script=_install_if_absent)

@@ -8,6 +8,7 @@ from typing import TypeVar
 
 from ..calls import Call, Round, RoundResult
 from ..calls.arguments import may_have_tenants
+from ..calls.workers import postponed_parents
 from ..consume.claimers import Claimers
 from ..engines.adapters import sqlstate
 from ..engines.interface import Session
@@ -86,7 +87,7 @@ class Burst:
     def _has_held_jobs(self, queues: set[str]) -> bool:
         """True if a queue only looks empty because of its limit or a postponed parent."""
         session = self._session
-        parents = None if session.calls.SINGLE_WRITER else _postponed_parents(sorted(queues))
+        parents = None if session.calls.SINGLE_WRITER else postponed_parents(sorted(queues))
         calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
         return bool(queues) and any(queues & session.execute(call) for call in calls)
 
@@ -118,9 +119,3 @@ class _BurstSession(Session):
             if sqlstate(error) == _INSUFFICIENT_PRIVILEGE:
                 self._shutdown.fail(error)
             raise
-
-
-def _postponed_parents(queues: list[str]) -> Call[set[str]]:
-    """Return the queues in which a claim has postponed a parent, which only PostgreSQL does."""
-    sql = "SELECT queue FROM alkstore._postponed_parents WHERE queue = ANY ($1::text[])"
-    return Call(sql, (queues,), lambda rows: {queue for (queue,) in rows})

@@ -9,7 +9,8 @@ from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
-from ..calls import Call, Calls, batches, sqlite
+from ..calls import Calls, batches, sqlite
+from ..calls.workers import check_in_tasks
 from ..consume.maintenance import Maintenance
 from ..engines.interface import Session
 from ..errors import Busy, StoreClosed, Unavailable
@@ -116,17 +117,6 @@ class TaskMaintenance(Maintenance):
                 "queue %r: check-in failed: %s; jobs are not affected", queues[0], error
             )
         )
-
-
-def check_in_tasks(calls: Calls, reports: dict[str, str]) -> Call[object]:
-    """PostgreSQL takes one queue, because a statement through a router is not atomic."""
-    if calls is sqlite:
-        sql = """
-            INSERT INTO alkstore_check_in_tasks(queue, tasks)
-            SELECT value ->> 0, value ->> 1 FROM json_each(?)"""
-        return Call(sql, (json.dumps([*reports.items()], ensure_ascii=False),), list)
-    [values] = reports.items()
-    return Call("SELECT alkstore.check_in_tasks($1::text, $2::text)", values, list)
 
 
 class _Counts:

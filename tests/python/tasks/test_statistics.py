@@ -14,6 +14,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Fail, Retry, Snooze, Unavailable, Worker
+from alkstore.calls.workers import check_in_tasks
 from alkstore.consume import maintenance
 from alkstore.tasks import App, current_job
 from alkstore.testing import use_database
@@ -173,7 +174,7 @@ def test_durations_are_rounded_as_in_sql_and_summed_exactly(store, engine):
         reporter.finish(run_ms=ms)
     reporter.check_in()
     tasks = json.dumps([{"task": "sql", "took": dict.fromkeys(durations, 1)}])
-    store._engine.execute(task_reports.check_in_tasks(store._calls, {"q": tasks}))
+    store._engine.execute(check_in_tasks(store._calls, {"q": tasks}))
     view = {"sqlite": "alkstore_task_activity", "postgres": "alkstore.task_activity"}[engine]
     first, second = execute(store, f"SELECT took, took_ms FROM {view}")
     assert first == second

@@ -6,21 +6,12 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Siz
 from contextlib import contextmanager
 from typing import Any, NamedTuple, cast
 
-from ...calls import Call, sqlite
+from ...calls import sqlite
+from ...calls.deploy import ROLE_AND_QUOTED_NAME, denied_objects, suggested_statement
 from ...errors import Unavailable, is_missing_privilege
 from ...store import Store
 from ...target import Target, url
 from .settings import Change, QueueSettings, literal
-
-# A refused call would log an error on the server, and would reveal only one privilege at a time.
-_DENIED = """
-    SELECT current_user::text, $1::text::regnamespace::text, ARRAY(
-        SELECT proname::text FROM pg_catalog.pg_proc WHERE pronamespace = $1::text::regnamespace
-        GROUP BY proname HAVING NOT bool_or(has_function_privilege(oid, 'EXECUTE'))
-        UNION ALL
-        SELECT relname::text FROM pg_catalog.pg_class
-        WHERE relnamespace = $1::text::regnamespace AND relkind = 'v'
-            AND NOT has_any_column_privilege(oid, 'SELECT'))"""
 
 READ_SCHEDULES = ("schedules", "schedule_details", "schedule_status", "_now")
 NO_SCHEDULER = "turn the scheduler off (--no-scheduler)"
@@ -37,7 +28,7 @@ class Role(NamedTuple):
     def of(cls, store: Store) -> Role:
         if store._calls is sqlite:
             return cls()
-        call = Call(_DENIED, (cast(Any, store._engine)._schema,), list)
+        call = denied_objects(cast(Any, store._engine)._schema)
         [(name, schema, denied)] = store._engine.execute(call)
         return cls(name, schema, frozenset(denied))
 
@@ -49,7 +40,8 @@ class Role(NamedTuple):
 
     def grant(self, *kinds: str) -> str:
         """Return the statement that gives the role these grants."""
-        return self._select(f"grant_{kind}({literal(self.name)})" for kind in kinds)
+        calls = (f"grant_{kind}({literal(self.name)})" for kind in kinds)
+        return suggested_statement(self.schema, calls)
 
     def advice(self, problems: Mapping[str, str], changes: Sequence[Change] = ()) -> str:
         """Describe `problems`, whose keys name the grants that solve them, and refused changes."""
@@ -59,11 +51,8 @@ class Role(NamedTuple):
             text += f"; instead of grant_scheduler, you can {NO_SCHEDULER}"
         if changes:
             text += "; instead of grant_operator, you can run this as an operator: "
-            text += self._select(map(str, changes))
+            text += suggested_statement(self.schema, map(str, changes))
         return text
-
-    def _select(self, calls: Iterable[str]) -> str:
-        return "SELECT " + ", ".join(f"{self.schema}.{call}" for call in calls)
 
 
 @contextmanager
@@ -83,7 +72,7 @@ def naming_grants(
         from ...engines.postgres import connections  # psycopg is optional
 
         with connections.connect(connections.parameters(url(target()))) as connection:
-            [row] = connection.execute("SELECT current_user::text, quote_ident(%s)", (schema,))
+            [row] = connection.execute(ROLE_AND_QUOTED_NAME, (schema,))
         problems = {"worker": str(error)}
         if periodic:
             problems["scheduler"] = "cannot run schedules"

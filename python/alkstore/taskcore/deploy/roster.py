@@ -14,7 +14,8 @@ import time
 from functools import partial
 from typing import NamedTuple
 
-from ...calls import Call, sqlite
+from ...calls import sqlite
+from ...calls.deploy import locks_with_prefix, server_time_us
 from ...engines.interface import Session
 from ...errors import Busy
 from ...store import Store
@@ -52,10 +53,7 @@ class Roster:
         self._announced: dict[str, str] = {}  # owners by lock name, including expired locks
 
     def read(self) -> None:
-        sql = "SELECT name, owner FROM alkstore.locks WHERE name > $1::text AND name < $2::text"
-        if self._store._calls is sqlite:
-            sql = "SELECT name, owner FROM alkstore_locks WHERE name > ? AND name < ?"
-        rows = self._store._engine.execute(Call(sql, (self._prefix, f"{self._prefix}~"), list))
+        rows = self._store._engine.execute(locks_with_prefix(self._store._calls, self._prefix))
         self._others = []
         for name, owner in rows:
             if name.startswith(f"{self._prefix}change:"):
@@ -73,8 +71,7 @@ class Roster:
     def _now_us(self) -> int:
         if self._store._calls is sqlite:
             return time.time_ns() // 1000
-        sql = "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint"
-        return self._store._engine.execute(Call(sql, (), lambda rows: int(rows[0][0])))
+        return self._store._engine.execute(server_time_us())
 
     def renew(self) -> bool:
         """Extend the lease. Returns False if it had expired, as the others' then may have."""

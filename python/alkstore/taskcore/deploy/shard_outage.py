@@ -6,7 +6,8 @@ import threading
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 
-from ...calls import Call, Execute
+from ...calls import Execute
+from ...calls.deploy import reachable_limits, reachable_settings
 from ...errors import Busy, Unavailable
 from ...job import Limit
 from ...stop import StopToken
@@ -17,10 +18,6 @@ from ..schedules.upkeep import OUTAGE_FIRE_S, fire_reachable
 from .settings import LIMIT_VIEWS, Declared
 
 _JOIN_TIMEOUT_S = 8.0  # enough to resign as the scheduler and to give up the lease
-# The condition refers to no column, so it is evaluated before the view is read.
-_READ = """
-    SELECT queue, {} FROM alkstore.{}
-    WHERE (SELECT set_config('alkstore._skip_down_shards', 'on', true)) = 'on'"""
 
 
 def may_start_early(store: Store, declared: Declared) -> bool:
@@ -38,11 +35,10 @@ def _reachable_shards_have(store: Store, declared: Declared) -> bool:
     """Compare each shard's copy of the settings. Raises Unavailable if no queue is spread."""
     stored: list[tuple[tuple[str, str], object]] = []
     with store._engine.session() as session:
-        sql = _READ.format("history_s, notice_queue", "queue_settings")
-        for queue, keep_s, notices in session.execute(Call(sql, (), list)):
+        for queue, keep_s, notices in session.execute(reachable_settings()):
             stored += [(("set_history", queue), keep_s), (("set_dead_notice", queue), notices)]
         for call, view in LIMIT_VIEWS.items():
-            rows = session.execute(Call(_READ.format("concurrency, rate, per_s", view), (), list))
+            rows = session.execute(reachable_limits(view))
             stored += [((call, queue), Limit(*values)) for queue, *values in rows]
     needed = {item for item, value in declared.items() if value not in (None, NO_LIMIT)}
     return needed <= dict(stored).keys() and all(declared.get(i, it) == it for i, it in stored)
@@ -56,7 +52,7 @@ def is_partial_outage(store: Store, execute: Execute, queues: Iterable[str]) -> 
         try:
             execute(store._calls.queue_settings())
         except Unavailable:
-            execute(Call(_READ.format("1", "queue_settings"), (), list))  # needs a spread queue
+            execute(reachable_settings())  # needs a spread queue
             for queue in queues:
                 with suppress(Unavailable):  # for a spread queue, any shard can answer
                     execute(store._calls.next_due(default_notice_queue(queue)))

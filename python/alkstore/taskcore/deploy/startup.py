@@ -9,6 +9,7 @@ from datetime import datetime
 from functools import partial
 
 from ...calls.arguments import split_tenant
+from ...calls.deploy import suggested_statement
 from ...engines.retries import retry
 from ...errors import AlkstoreError, Busy, Unavailable
 from ...stop import StopToken
@@ -115,7 +116,8 @@ class Startup:
             return
         for change in notices.changes(store, [*self.application.queues, *self._served]):
             if not self.role.may(change.call):
-                notices.warn(f"run SELECT alkstore.{change} as a role with alkstore.grant_operator")
+                statement = suggested_statement("alkstore", [str(change)])
+                notices.warn(f"run {statement} as a role with alkstore.grant_operator")
                 continue
             try:
                 change.apply(store)

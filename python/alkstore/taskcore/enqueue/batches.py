@@ -12,9 +12,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, ParamSpec
 
-from ...calls import Call, Execute, Operation, no_rows, run_script
+from ...calls import Call, Execute, Operation, run_script
 from ...calls.arguments import payload_text, short_repr, whole_seconds_or_none
-from ...calls.atomic import atomically
+from ...calls.atomic import READ_COMMITTED, atomically
 from ...calls.bulk import check_calls, enqueue_tree
 from ...calls.methods import execute_in_tx
 from ...errors import InvalidOption, InvalidPayload
@@ -24,9 +24,6 @@ from .continuation import Continuation
 from .producer import Enqueueing, PreparedCall, Producer, Stores, shared_tx
 
 P = ParamSpec("P")
-
-# At a stricter level, a heartbeat or another child's continuation causes a serialization failure.
-_READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_rows)
 
 
 class BaseBatch(Generic[P]):
@@ -156,7 +153,9 @@ class Tree:
             sets_isolation = not calls.SINGLE_WRITER and not self._is_in_transaction()
             with sync_store.transaction() as tx:
                 if sets_isolation:
-                    execute(_READ_COMMITTED.within(tx))
+                    # At a stricter level, a heartbeat or another child's continuation causes a
+                    # serialization failure.
+                    execute(READ_COMMITTED.within(tx))
                 return run_script(script(), execute, tx)
 
         return in_own_transaction

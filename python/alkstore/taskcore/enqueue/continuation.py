@@ -8,8 +8,9 @@ from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
-from ...calls import Call, Calls, Script, no_rows
+from ...calls import Call, Calls, Script
 from ...calls.arguments import short_repr, split_tenant, tenant_prefix
+from ...calls.atomic import Savepoint
 from ...errors import InvalidOption
 from ...job import JobHandle, Limit
 
@@ -17,6 +18,7 @@ log = logging.getLogger("alkstore.tasks")
 
 _CANCELLED = "the batch has been cancelled"  # the contract's message for add_children
 _ENQUEUE_LEASE_S = 86400  # outlasts any enqueue, and ends with the ack or a rollback
+_SAVEPOINT = Savepoint("alkstore_continuation")
 
 
 @dataclass(frozen=True)
@@ -107,13 +109,13 @@ def _join(
 
 def _unless_cancelled(join: Script[list[int]]) -> Script[list[int]]:
     """Undo only the new jobs if the batch was cancelled after its state was read."""
-    yield Call("SAVEPOINT alkstore_continuation", (), no_rows)
+    yield _SAVEPOINT.begin
     try:
         job_ids = yield from join
     except InvalidOption as error:
         if _CANCELLED not in str(error):
             raise  # the transaction stays aborted, so the ack cannot commit without the jobs
-        yield Call("ROLLBACK TO alkstore_continuation", (), no_rows)
+        yield _SAVEPOINT.rollback
         job_ids = []
-    yield Call("RELEASE alkstore_continuation", (), no_rows)
+    yield _SAVEPOINT.release
     return job_ids

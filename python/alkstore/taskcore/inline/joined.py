@@ -4,17 +4,18 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Iterator
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from functools import partial
 from typing import Any, cast
 
-from ...calls import Call, no_rows
-from ...calls.atomic import atomically
+from ...calls import Call, run_script
+from ...calls.atomic import READ_COMMITTED, Savepoint, allows_savepoints
 from ...calls.transaction import AsyncTransaction, Transaction
 from ...engines.adapters import _is_async
-from ...errors import InvalidOption
 from ...store import Store
 from .caller import Caller
+
+_SAVEPOINT = Savepoint("alkstore_inline")
 
 
 @contextmanager
@@ -22,7 +23,8 @@ def joined(store: Store, tx: Any, caller: Caller) -> Iterator[Store]:
     """Yield a store that uses `tx` for calls without one, until the end of the block."""
     engine = _JoinedEngine(store, tx, caller)
     try:
-        yield Store(lambda: cast(Any, engine)) if engine.is_in_transaction() else store
+        can_join = allows_savepoints(engine.calls, engine.execute)
+        yield Store(lambda: cast(Any, engine)) if can_join else store
     finally:
         engine.has_ended = True
 
@@ -37,19 +39,11 @@ class _JoinedEngine:
     def __getattr__(self, name: str) -> Any:
         return getattr(self._store._engine, name)
 
-    def is_in_transaction(self) -> bool:
-        """False in PostgreSQL's autocommit mode, which has no savepoints."""
-        try:
-            atomically(self.calls, Call("SELECT 1", (), list).as_script)(self.execute)
-        except InvalidOption:
-            return False
-        return True
-
     def execute(self, call: Call[Any]) -> Any:
         tx = call.tx.connection if isinstance(call.tx, Transaction) else call.tx
         if self.has_ended or (tx is not None and tx is not self._connection):
             return self._store._engine.execute(call)
-        if call.sql.startswith("SET TRANSACTION"):
+        if call.sql == READ_COMMITTED.sql:
             return None  # the caller has chosen the isolation level
         call = call.within(self._connection)
         if not _is_async(self._connection):
@@ -71,13 +65,10 @@ class _JoinedEngine:
             with self._store._engine.transaction() as connection:
                 yield connection
             return
-        release = Call("RELEASE alkstore_inline", (), no_rows)
-        self.execute(Call("SAVEPOINT alkstore_inline", (), no_rows))
+        self.execute(_SAVEPOINT.begin)
         try:
             yield self._connection
-            self.execute(release)
+            self.execute(_SAVEPOINT.release)
         except BaseException:
-            with suppress(Exception):  # some errors roll back the whole transaction
-                self.execute(Call("ROLLBACK TO alkstore_inline", (), no_rows))
-                self.execute(release)
+            run_script(_SAVEPOINT.undo(), self.execute)
             raise

@@ -13,7 +13,8 @@ from datetime import UTC, datetime, timedelta
 from functools import partial
 from weakref import WeakSet
 
-from ...calls import Call, Calls, Execute
+from ...calls import Calls, Execute
+from ...calls.atomic import SHORT_LOCK_TIMEOUT
 from ...calls.batches import BATCH_SIZE, pause_after
 from ...calls.schedule_query import next_run_query
 from ...calls.transaction import Transaction
@@ -35,8 +36,6 @@ from .schedule_rows import StoredSchedule, in_pages, reading, stored_schedules
 
 log = logging.getLogger("alkstore")
 
-# An application's open transaction on one schedule must not hold up the others.
-_LOCK_TIMEOUT: Call[object] = Call("SELECT set_config('lock_timeout', '100ms', true)", (), list)
 OUTAGE_FIRE_S = 1.0  # how often schedules are fired while a shard is down
 _CONFLICTS = ("55P03", "40001", "40P01")  # lock timeout, serialization failure and deadlock
 _LONGEST_GAP = timedelta(seconds=30)  # no maintained plan runs out in a shorter time
@@ -183,7 +182,8 @@ def _transaction(store: Store) -> Iterator[Transaction | None]:
     try:
         with optional_transaction(store) as tx:
             if tx is not None and not store._calls.SINGLE_WRITER:
-                store._execute(partial(_LOCK_TIMEOUT.within, tx))
+                # An application's open transaction on one schedule must not hold up the others.
+                store._execute(partial(SHORT_LOCK_TIMEOUT.within, tx))
             yield tx
     except Exception as error:
         if getattr(error.__cause__ or error, "sqlstate", None) not in _CONFLICTS:
