@@ -6,6 +6,8 @@ from collections.abc import Callable
 from functools import cache
 from typing import TYPE_CHECKING, Any
 
+from .calls.reserved import RESERVED_PREFIX
+
 if TYPE_CHECKING:
     from sqlalchemy import Connection
 
@@ -39,7 +41,7 @@ def exclude_alkstore(
 
     def is_alkstore(name: str, type_: str, parent_names: Any) -> bool:
         if connection.dialect.name == "sqlite":
-            is_ours = name == "alkstore_enqueue" or name.startswith("__alkstore_")
+            is_ours = name == "alkstore_enqueue" or name.startswith(RESERVED_PREFIX)
             return type_ == "table" and is_ours
         if type_ == "schema":
             return name == schema

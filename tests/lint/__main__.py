@@ -18,7 +18,9 @@ from tests.lint import (
     contract_coverage,
     engine_parity,
     expected_objects,
+    imported_tests,
     layers,
+    literals,
     pgspot,
     postgres,
     private_sql,
@@ -45,6 +47,8 @@ def main() -> int:
         *(f"sql/{text}" for text in expected_objects.check(SQL)),
         *(f"tests/sql: {text}" for text in contract_coverage.problems()),
         *(f"python/alkstore: {text}" for text in layers.check(layers.imports(layers.PACKAGE))),
+        *(f"python/alkstore/{text}" for text in literals.check(layers.PACKAGE)),
+        *(f"tests/{text}" for text in imported_tests.check(SQL.parent / "tests")),
         *(f"docs/development.md: {text}" for text in private_sql.check(layers.PACKAGE, guide)),
     ]
     try:
@@ -52,6 +56,8 @@ def main() -> int:
         problems += [f"sql/sqlite: {text}" for text in sqlite_upgrade_problems()]
     except MissingHistory as reason:
         print(f"Skipped the upgrade checks: {reason}")
+    sizes = layers.sizes(layers.PACKAGE).most_common()
+    print("Lines of Python:", ", ".join(f"{part} {lines}" for part, lines in sizes))
     print("\n".join(problems) or "All lint checks passed")
     return 1 if problems else 0
 

@@ -7,6 +7,7 @@ from __future__ import annotations
 
 import ast
 import sys
+from collections import Counter
 from collections.abc import Iterator, Mapping
 from pathlib import Path
 
@@ -37,6 +38,13 @@ INTEGRATIONS = {
     "taskcore": "",
     "ops": "runner taskcore",
 }
+
+# The parts of taskcore. Each may import only those before it.
+TASKCORE = ["__init__", "declarations", "schedules", "execution", "enqueue", "deploy", "inline"]
+
+# The layers from "binding" down need only the standard library, and psycopg for PostgreSQL.
+BINDING = " ".join([*LAYERS.values()][[*LAYERS].index("binding") :]).split()
+USING_PSYCOPG = (".engines.postgres.", ".engines.adapters")
 
 # The only upward import. A test checks that using the binding does not execute it.
 DEFERRED = {(".outbox", "worker")}
@@ -105,10 +113,15 @@ def check(graph: Graph) -> Iterator[str]:
     for cycle in cycles(graph):
         yield f"modules import each other: {', '.join(sorted(cycle))}"
     yield from _check_layers(graph)
+    yield from _check_taskcore(graph)
     for name, imported in sorted(graph.items()):
         external = {other.partition(".")[0] for other in imported if not other.startswith(".")}
         if name.startswith(".calls.") and (drivers := external - ALLOWED_IN_CALLS):
             yield f"{name} describes calls, and imports {', '.join(sorted(drivers))}"
+        elif name.split(".")[1] in ("__init__", *BINDING) and not name.startswith(".calls."):
+            driver = {"psycopg"} if name.startswith(USING_PSYCOPG) else set()
+            for dependency in sorted(external - sys.stdlib_module_names - driver):
+                yield f"{name} is part of the binding, and imports the dependency {dependency}"
         for extra, importers in EXTRAS.items():
             is_allowed = name in importers or _is_in(extra, name)
             if not is_allowed and any(_is_in(extra, other) for other in imported):
@@ -133,6 +146,28 @@ def _check_layers(graph: Graph) -> Iterator[str]:
                 *INTEGRATIONS[own].split(),
             ):
                 yield f"{name} imports .{member}, which INTEGRATIONS does not allow"
+
+
+def _check_taskcore(graph: Graph) -> Iterator[str]:
+    for name, imported in sorted(graph.items()):
+        if not name.startswith(".taskcore."):
+            continue
+        if (own := name.split(".")[2]) not in TASKCORE:
+            yield f"{name} is in no part: add it to TASKCORE in tests/lint/layers.py"
+            continue
+        for later in TASKCORE[TASKCORE.index(own) + 1 :]:
+            if any(_is_in(f".taskcore.{later}", other) for other in imported):
+                yield f"{name} imports .taskcore.{later}, which comes after it"
+
+
+def sizes(package: Path) -> Counter[str]:
+    """Return the lines of the binding and of each other subpackage. They have no limit."""
+    lines: Counter[str] = Counter()
+    for file in sorted(package.rglob("*.py")):
+        top, *rest = file.relative_to(package).with_suffix("").parts
+        part = "binding" if top in BINDING else top if rest else "other"
+        lines[part] += file.read_bytes().count(b"\n")
+    return lines
 
 
 def _is_in(package: str, module: str) -> bool:

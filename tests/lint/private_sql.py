@@ -6,10 +6,11 @@ as `_name`, and has `_name_*` if the code appends the rest of the name.
 
 from __future__ import annotations
 
-import ast
 import re
 from collections.abc import Iterator
 from pathlib import Path
+
+from tests.lint.literals import RESERVED_NAMES, strings
 
 GUIDE = Path(__file__).resolve().parents[2] / "docs/development.md"
 HEADING = "## Private SQL that Python uses"
@@ -17,7 +18,7 @@ HEADING = "## Private SQL that Python uses"
 # The guide describes these modules below the table, because they name almost every table.
 WHOLE_SCHEMA = {"ops/move.py", "django/management/commands/flush.py"}
 # Reserved names of queues, tenants and locks, which have the same prefix as SQLite's objects.
-NOT_OBJECTS = {"_notices", "_outbox_*", "_scheduler", "_shared_*", "_stream_*"}
+NOT_OBJECTS = {name.removeprefix("__alkstore") for name in RESERVED_NAMES}
 
 Use = tuple[str, str]  # a module's path and an object's name
 
@@ -34,19 +35,10 @@ def _used(package: Path) -> Iterator[Use]:
     for file in package.rglob("*.py"):
         module = file.relative_to(package).as_posix()
         if module not in WHOLE_SCHEMA:
-            text = " ".join(_strings(file.read_text(encoding="utf-8")))
+            text = " ".join(text for _, text in strings(file))
             found = re.findall(r"(?:alkstore\.|__alkstore)(_[a-z]\w*)", text)
-            names = {f"{name}*" if name.endswith("_") else name for name in found}
-            yield from ((module, name) for name in names - NOT_OBJECTS)
-
-
-def _strings(source: str) -> Iterator[str]:
-    """Yield the string literals, except for docstrings."""
-    nodes = list(ast.walk(ast.parse(source)))
-    docstrings = {node.value for node in nodes if isinstance(node, ast.Expr)}
-    for node in nodes:
-        if isinstance(node, ast.Constant) and node not in docstrings:
-            yield str(node.value)
+            for name in set(found) - NOT_OBJECTS:
+                yield module, f"{name}*" if name.endswith("_") else name
 
 
 def _listed(guide: str) -> Iterator[Use]:

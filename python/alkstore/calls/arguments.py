@@ -27,15 +27,12 @@ from .payloads import (
     on_empty_stack,
     with_explanation,
 )
+from .reserved import NOTICE_TENANT, OUTBOX_PREFIX, RESERVED_PREFIX, STREAM_PREFIX, TENANT_MARK
 from .rows import EPOCH
 from .specs import invalid_spec
 
 T = TypeVar("T")
 
-_OUTBOX_PREFIX = "__alkstore_outbox_"
-STREAM_PREFIX = "__alkstore_stream_"
-NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
-_TENANT_MARK = "/tenant="
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.
 _encode_json = json.JSONEncoder(allow_nan=False).encode
@@ -148,7 +145,7 @@ def sized_name(label: str, value: str, longest: int = 255) -> str:
 
 def public_name(label: str, value: str, longest: int = 255) -> str:
     """Check a name as `sized_name` does, and also reject the reserved prefix."""
-    if sized_name(label, value, longest).startswith("__alkstore_"):
+    if sized_name(label, value, longest).startswith(RESERVED_PREFIX):
         raise InvalidName(
             f"invalid_name: {label} must not start with the reserved prefix __alkstore_, "
             f"as {short_repr(value)} does"
@@ -158,22 +155,22 @@ def public_name(label: str, value: str, longest: int = 255) -> str:
 
 def outbox_queue_name(outbox: str) -> str:
     """Return the name of the queue that stores an outbox."""
-    return _OUTBOX_PREFIX + outbox
+    return OUTBOX_PREFIX + outbox
 
 
 def may_have_tenants(queue: str) -> bool:
     """False for an outbox, and for a queue that is itself a tenant's."""
-    return not queue.startswith(_OUTBOX_PREFIX) and _TENANT_MARK not in queue
+    return not queue.startswith(OUTBOX_PREFIX) and TENANT_MARK not in queue
 
 
 def tenant_prefix(queue: str) -> str:
     """Return the start of the names of a queue's tenants, under which their limits are stored."""
     if not may_have_tenants(queue):
         raise InvalidOption(
-            f"invalid_option: {short_repr(queue.removeprefix(_OUTBOX_PREFIX))} cannot have "
+            f"invalid_option: {short_repr(queue.removeprefix(OUTBOX_PREFIX))} cannot have "
             "tenants, because it is an outbox or a tenant's queue"
         )
-    return queue + _TENANT_MARK
+    return queue + TENANT_MARK
 
 
 def read_scope(queue: str | None) -> tuple[str | None, str | None]:
@@ -185,6 +182,11 @@ def tenant_queue_name(queue: str, tenant: str | int | UUID) -> str:
     """Return the name of a tenant's queue, and check that the tenant fits into it."""
     prefix = tenant_prefix(queue)
     return prefix + sized_name("tenant", tenant_text(tenant), max(0, 255 - len(prefix.encode())))
+
+
+def notice_queue_name(queue: str) -> str:
+    """Return the name of the tenant's queue in which on_dead hooks receive a queue's notices."""
+    return tenant_prefix(queue) + NOTICE_TENANT
 
 
 def tenant_text(tenant: str | int | UUID) -> str:
@@ -200,7 +202,7 @@ def tenant_text(tenant: str | int | UUID) -> str:
 
 def split_tenant(queue: str) -> tuple[str, str | None]:
     """Return a queue's base queue and tenant, or the queue itself and None."""
-    base, mark, tenant = queue.partition(_TENANT_MARK)
+    base, mark, tenant = queue.partition(TENANT_MARK)
     return base, tenant if mark else None
 
 
@@ -211,8 +213,8 @@ def stream_channel(stream: str) -> str:
 
 def queue_argument(queue: str) -> dict[str, str]:
     """Return the SQL argument that names a queue: `outbox` for an outbox, or else `queue`."""
-    if queue.startswith(_OUTBOX_PREFIX):
-        return {"outbox": queue.removeprefix(_OUTBOX_PREFIX)}
+    if queue.startswith(OUTBOX_PREFIX):
+        return {"outbox": queue.removeprefix(OUTBOX_PREFIX)}
     return {"queue": queue}
 
 

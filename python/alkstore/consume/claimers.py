@@ -14,8 +14,9 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Claim, Round, Rows, Settlements, run_script
-from ..calls.arguments import NOTICE_TENANT, may_have_tenants, split_tenant
+from ..calls.arguments import may_have_tenants, split_tenant
 from ..calls.postgres import has_work
+from ..calls.reserved import NOTICE_TENANT
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.interface import BaseStore, Session
 from ..engines.notifier import Subscription
@@ -88,7 +89,7 @@ class Claimers:
     work of a round does not grow with the number of tenants, or of queues that are not due.
 
     With `with_tenants`, `find_tenants` adds and removes the queues of tenants. Their jobs count
-    toward the activity of their base queue.
+    toward the activity of their base queue. Those in `skipped` are left to other consumers.
 
     If a round fails, it may have claimed jobs, or may still do so. These are the *unseen* jobs.
     Their queues get no further claim until `release_unseen` has succeeded.
@@ -103,12 +104,14 @@ class Claimers:
         poll_s: float,
         with_tenants: bool = False,
         claim_call: str = "claim_with_capacity",
+        skipped: Container[str] = (),
     ) -> None:
         self.rotation = Rotation()
         self.by_queue = {q: Claimer(q, QueueActivity(), self.rotation.group(q)) for q in queues}
         self._named = list(self.by_queue.values())
         self.unproven = set(self._named)  # no claim has been tried yet, or the last one failed
         self._bases = [q for q in self.by_queue if with_tenants and may_have_tenants(q)]
+        self._skipped = skipped
         self._tenants: set[Claimer] = set()
         self._find_tenants_at = 0.0 if self._bases else inf
         self._found_no_tenants = not self._bases
@@ -154,6 +157,11 @@ class Claimers:
         is_checked = self._found_no_tenants and not self.rotation.groups
         return is_checked and all(claimer.found_empty for claimer in self._named)
 
+    def active_tenants(self, session: Session) -> list[str]:
+        """Return the queues of the tenants that have jobs for this consumer."""
+        queues = session.execute(session.calls.active_tenants(self._bases)) if self._bases else []
+        return [queue for queue in queues if queue not in self._skipped]
+
     def find_tenants(self, session: Session) -> None:
         """If it is time, make the tenants that have jobs due, and forget those that are idle."""
         started_at = time.monotonic()
@@ -163,7 +171,7 @@ class Claimers:
             if is_idle := started_at >= self._idle_at and self.found_all_empty():
                 self._idle_at = started_at + _IDLE_AFTER_S
                 is_idle = not session.execute(has_work([*self.by_queue], self._bases, self._poll_s))
-            queues = [] if is_idle else session.execute(session.calls.active_tenants(self._bases))
+            queues = [] if is_idle else self.active_tenants(session)
         except Exception as error:
             if is_permanent(error):
                 raise

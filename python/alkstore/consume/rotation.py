@@ -12,7 +12,8 @@ from math import inf
 from operator import attrgetter
 
 from ..calls import FETCH_BYTES
-from ..calls.arguments import NOTICE_TENANT, split_tenant
+from ..calls.arguments import split_tenant
+from ..calls.reserved import NOTICE_TENANT
 from ..engines.notifier import Subscription
 from ..engines.retries import Backoff
 from .maintenance import QueueActivity

@@ -11,6 +11,7 @@ from typing import Any, TypeVar
 
 from ..calls import Call
 from ..calls.arguments import sized_name, stream_channel
+from ..calls.reserved import CONSUMER_LOCK_PREFIX, HASHED_CONSUMER_LOCK_PREFIX
 from ..engines.adapters import sqlstate
 from ..engines.interface import BaseStore
 from ..engines.notifier import Subscription
@@ -38,12 +39,13 @@ _active: set[StreamConsumer] = set()
 
 def lock_name(stream: str, consumer: str) -> str:
     """Return the name of the lock that is unique to this consumer. Raises InvalidName."""
-    name = sized_name("the consumer's lock name", f"stream:{stream}:{consumer}")
+    name = sized_name("the consumer's lock name", f"{CONSUMER_LOCK_PREFIX}{stream}:{consumer}")
     # ("a:b", "c") and ("a", "b:c") give the same name. The pair with the longest stream keeps it.
     if ":" not in consumer[:-1]:
         return name
     digest = hashlib.sha256(f"{stream}\0{consumer}".encode()).hexdigest()[:32]
-    return f"stream#{digest}:{stream}:{consumer}".encode()[:255].decode(errors="ignore")
+    name = f"{HASHED_CONSUMER_LOCK_PREFIX}{digest}:{stream}:{consumer}"
+    return name.encode()[:255].decode(errors="ignore")
 
 
 def report_save(stream: str, consumer: str, offset: int, saved: bool) -> bool:

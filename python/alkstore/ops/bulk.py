@@ -18,6 +18,7 @@ from typing import IO, NamedTuple, TypeAlias, TypeVar
 
 from ..calls import Calls, batches
 from ..calls.arguments import queue_argument, short_repr
+from ..calls.reserved import DEBOUNCE_PREFIX
 from ..calls.transaction import Transaction
 from ..errors import InvalidOption
 from ..outbox import Outbox
@@ -291,7 +292,7 @@ def _still_matching(
         source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
         if timing.delay_s or (timing.run_at or 0) > found_at:
             # Delaying a job with a plain serial key or a waiting parent would fail the whole batch.
-            is_debounced = "substr(serial_key, 1, 9) = 'debounce='"
+            is_debounced = f"substr(serial_key, 1, {len(DEBOUNCE_PREFIX)}) = '{DEBOUNCE_PREFIX}'"
             source += f" AND ({is_debounced} OR serial_key IS NULL AND condition <> 'waiting')"
     return _select(views, source, job_ids, criteria)
 

@@ -12,6 +12,7 @@ from typing import Any
 
 from ..calls.arguments import is_storable
 from ..calls.batches import timed_out
+from ..calls.reserved import RESERVED_PREFIX
 from ..engines.inspection import Inspection, check_version, install_command
 from ..engines.sqlite.connections import connected
 from ..engines.sqlite.errors import errors_by_code, primary_code
@@ -149,7 +150,7 @@ class _SqliteViews(Views):
                 self.connection.set_progress_handler(None, 0)
 
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        sql = sql.replace("alkstore._", "__alkstore_").replace("alkstore.", "alkstore_")
+        sql = sql.replace("alkstore._", RESERVED_PREFIX).replace("alkstore.", "alkstore_")
         sql = sql.replace("%s", "?")
         with errors_by_code():
             yield from self.connection.execute(sql, values)

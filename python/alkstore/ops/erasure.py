@@ -8,6 +8,7 @@ from functools import partial
 
 from ..calls import batches
 from ..calls.arguments import may_have_tenants, split_tenant
+from ..calls.reserved import TENANT_MARK
 from ..store import Store
 from .views import Views
 
@@ -22,8 +23,8 @@ KINDS = {
 
 def count_tenant(views: Views, tenant: str) -> dict[str, Counter[str]]:
     """Count the tenant's records by base queue and kind. This reads the jobs of all queues."""
-    suffix = views.literal(f"/tenant={tenant}")
-    is_own = f"substr(queue, {views.find_function}(queue, '/tenant=')) = {suffix}"
+    suffix = views.literal(f"{TENANT_MARK}{tenant}")
+    is_own = f"substr(queue, {views.find_function}(queue, '{TENANT_MARK}')) = {suffix}"
     counts: dict[str, Counter[str]] = defaultdict(Counter)
     with views.snapshot():
         for kind, source in KINDS.items():

@@ -23,6 +23,7 @@ from functools import partial
 from typing import Any, NamedTuple, TypeAlias
 
 from ..calls.arguments import split_tenant
+from ..calls.reserved import TENANT_MARK
 from .job_batches import has_batches, scan_parents
 from .job_filter import JobFilter, text_criteria
 from .views import Row, Views, is_in_queue
@@ -300,7 +301,7 @@ class JobOrder:
         while (name := first(later)) is not None:
             base, other = split_tenant(name)
             if other is not None:
-                own = f"{base}/tenant={tenant}"
+                own = f"{base}{TENANT_MARK}{tenant}"
                 if own != previous and first(self._compare("queue", "=", own)):
                     return own
                 name = f"{base}/tenant>"  # sorts after all tenants of the queue

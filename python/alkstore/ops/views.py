@@ -10,7 +10,8 @@ from contextlib import AbstractContextManager, suppress
 from functools import cached_property
 from typing import Any, TypeAlias
 
-from ..calls.arguments import NOTICE_TENANT, may_have_tenants, split_tenant, tenant_prefix
+from ..calls.arguments import may_have_tenants, split_tenant, tenant_prefix
+from ..calls.reserved import NOTICE_TENANT, OUTBOX_PREFIX, TENANT_MARK
 from ..calls.rows import ATTEMPT_COLUMNS
 from ..engines.installers import SCHEMA_VERSION, parse_version
 from ..errors import Busy
@@ -156,8 +157,8 @@ class Views(ABC):
         """Return a condition that selects a tenant in every queue, or everything for None."""
         if tenant is None:
             return "TRUE"
-        mark = f"nullif({self.find_function}({column}, '/tenant='), 0)"
-        is_outbox = f"{self.find_function}({column}, '__alkstore_outbox_') = 1"
+        mark = f"nullif({self.find_function}({column}, '{TENANT_MARK}'), 0)"
+        is_outbox = f"{self.find_function}({column}, '{OUTBOX_PREFIX}') = 1"
         return f"substr({column}, {mark} + 8) = {self.literal(tenant)} AND NOT {is_outbox}"
 
     def now(self) -> int:

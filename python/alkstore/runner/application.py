@@ -9,6 +9,7 @@ from contextlib import AbstractContextManager, contextmanager
 from functools import partial
 from typing import TYPE_CHECKING, Any
 
+from ..consume.notices import takes_notices
 from ..engines.retries import retry
 from ..errors import AlkstoreError, is_missing_privilege
 from ..stop import StopToken, UntilStopped
@@ -132,6 +133,7 @@ class AppWorker(Worker[Any]):
             stop.set()
 
 
+@takes_notices
 class _Lookup(HandlerLookup):
     """A child process builds its own lookup, so an application's tasks need not be picklable."""
 

@@ -12,7 +12,6 @@ from typing import Any
 from uuid import UUID
 
 from ..calls.arguments import (
-    NOTICE_TENANT,
     Duration,
     integer,
     public_name,
@@ -24,6 +23,7 @@ from ..calls.arguments import (
     whole_seconds,
     whole_seconds_or_none,
 )
+from ..calls.reserved import NOTICE_TENANT, SHARED_LIMIT_PREFIX
 from ..errors import InvalidName, InvalidOption
 from ..job import Limit
 
@@ -51,7 +51,6 @@ _MAX_CONCURRENCY = 1000
 _MAX_RATE = 1_000_000
 
 NO_LIMIT = Limit(None, None, None)
-_SHARED = "__alkstore_shared_"  # no public queue name starts with this
 
 _VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
 _SUPPLIED = object()  # the default of a parameter that a decorator supplies by keyword
@@ -138,13 +137,13 @@ def limit_name(queue: str, per_tenant: object, shared: object) -> str:
             f"invalid_option: {queue!r} is a tenant's queue, so it cannot have a shared limit: "
             f"declare it for {base!r}"
         )
-    return _SHARED + queue if shared else queue
+    return SHARED_LIMIT_PREFIX + queue if shared else queue
 
 
 def limit_call(name: str) -> tuple[str, str]:
     """Return the SQL call and its `queue` argument for a result of `limit_name`."""
-    call = "set_shared_limit" if name.startswith(_SHARED) else "set_limit"
-    return call, name.removeprefix(_SHARED)
+    call = "set_shared_limit" if name.startswith(SHARED_LIMIT_PREFIX) else "set_limit"
+    return call, name.removeprefix(SHARED_LIMIT_PREFIX)
 
 
 def limited_queues(limits: Mapping[str, Limit]) -> list[str]:
@@ -154,8 +153,8 @@ def limited_queues(limits: Mapping[str, Limit]) -> list[str]:
 
 def describe_limited(name: str) -> str:
     """Describe a result of `limit_name` for a message."""
-    if name.startswith(_SHARED):
-        return f"queue {name.removeprefix(_SHARED)!r} and its tenants together"
+    if name.startswith(SHARED_LIMIT_PREFIX):
+        return f"queue {name.removeprefix(SHARED_LIMIT_PREFIX)!r} and its tenants together"
     queue, tenant = split_tenant(name)
     return f"each tenant of queue {queue!r}" if tenant == "" else f"queue {name!r}"
 
@@ -172,7 +171,7 @@ def check_tenant_limit(limits: Mapping[str, Limit], tenant_queue: str, remedy: s
     queue, tenant = split_tenant(tenant_queue)
     if (
         limits.get(queue, NO_LIMIT) != NO_LIMIT
-        and limits.get(_SHARED + queue, NO_LIMIT) == NO_LIMIT
+        and limits.get(SHARED_LIMIT_PREFIX + queue, NO_LIMIT) == NO_LIMIT
         and limits.keys().isdisjoint((tenant_prefix(queue), tenant_queue))
     ):
         raise InvalidOption(

@@ -29,6 +29,7 @@ from pydantic import (
 )
 
 from ..calls.arguments import RawJson, is_storable, short_repr
+from ..calls.reserved import ARGS_KEY, KWARGS_KEY
 from ..errors import InvalidPayload
 from ..taskcore.declarations import call_signature
 
@@ -123,7 +124,9 @@ class Parameters:
         """
         if payload is None or self._has_decimal:
             payload, _ = _decode_exactly(payload_text.lstrip())
-        return self._convert(_Codec.restore, payload.get("args") or [], payload.get("kwargs") or {})
+        return self._convert(
+            _Codec.restore, payload.get(ARGS_KEY) or [], payload.get(KWARGS_KEY) or {}
+        )
 
     @cached_property
     def _has_decimal(self) -> bool:

@@ -29,6 +29,7 @@ from uuid import UUID
 from typing_extensions import TypeVar
 
 from ..calls.arguments import Duration
+from ..calls.reserved import TASK_KEY
 from ..calls.status import Counts, Status
 from ..calls.transaction import AsyncTx, SyncTx
 from ..consume import waiting
@@ -431,7 +432,7 @@ class Task(Producer, Generic[P, R, JobId]):
         """Return the arguments, by parameter name, of the payloads that call this task."""
         parameters = self._definition.parameters
         own = (
-            each for each in payloads if isinstance(each, dict) and each.get("task") == self.name
+            each for each in payloads if isinstance(each, dict) and each.get(TASK_KEY) == self.name
         )
         calls = (parameters.restore(json.dumps(payload)) for payload in own)
         return [parameters.signature.bind(*args, **kwargs).arguments for args, kwargs in calls]

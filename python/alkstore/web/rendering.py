@@ -13,6 +13,7 @@ from jinja2 import Environment, PackageLoader, StrictUndefined
 from markupsafe import Markup, escape
 
 from ..calls.arguments import queue_argument
+from ..calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ..engines.installers import SCHEMA_VERSION
 from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
 from ..ops.schedules import local_time
@@ -215,7 +216,7 @@ class TaskCall(NamedTuple):
 def task_call(payload: str) -> TaskCall | None:
     """Return the task and arguments in a payload, or None if it does not belong to a task."""
     members = dict(_members(payload))
-    task, args, kwargs = members.get("task", ""), members.get("args"), members.get("kwargs")
+    task, args, kwargs = members.get(TASK_KEY, ""), members.get(ARGS_KEY), members.get(KWARGS_KEY)
     if args is None and kwargs is None and len(members) > 1:
         return None  # an application's own format, which happens to have a "task"
     args, kwargs = args or "[]", kwargs or "{}"

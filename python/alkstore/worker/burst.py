@@ -7,7 +7,6 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from ..calls import Call, Round, RoundResult
-from ..calls.arguments import may_have_tenants
 from ..calls.workers import postponed_parents
 from ..consume.claimers import Claimers
 from ..engines.adapters import sqlstate
@@ -36,7 +35,6 @@ class Burst:
         sweeper: Sweeper | None,
     ) -> None:
         self._queues = list(settings.handlers)
-        self._bases = list(filter(may_have_tenants, self._queues)) if settings.tenants else []
         self._shutdown = shutdown
         self._in_flight = in_flight
         self._claimers = claimers
@@ -81,7 +79,7 @@ class Burst:
         return (
             any(each <= 0 for each in due_s.values())
             or self._has_held_jobs(set(due_s))
-            or bool(self._bases and execute(calls.active_tenants(self._bases)))
+            or bool(self._claimers.active_tenants(self._session))
         )
 
     def _has_held_jobs(self, queues: set[str]) -> bool:

@@ -17,6 +17,7 @@ from operator import attrgetter
 from ..calls import FETCH_BYTES, run_script
 from ..consume.claimed_job import ClaimedJob, UnreadablePayload, fetch_payload, send_heartbeats
 from ..consume.claimers import Claimers, Reply
+from ..consume.notices import skipped_notice_queues
 from ..consume.rotation import ROTATION_S, Claimer
 from ..engines.interface import Session
 from ..engines.retries import is_permanent
@@ -76,6 +77,7 @@ class Dispatcher:
             settings.poll_s,
             with_tenants=settings.tenants,
             claim_call=settings._claim_call,
+            skipped=skipped_notice_queues(settings.handlers),
         )
         self._rounds = Rounds(
             self._claimers, self._in_flight, self._completer, shutdown, self._on_claimed

@@ -19,8 +19,8 @@ from starlette.testclient import TestClient
 
 import alkstore
 import alkstore.web
-from alkstore.consume import claimers
-from alkstore.runner import run, waiting
+from alkstore.consume import claimers, waiting
+from alkstore.runner import run
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.outage import outage

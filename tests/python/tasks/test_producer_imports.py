@@ -5,6 +5,21 @@ import sys
 
 import pytest
 
+FORBIDDEN = (
+    "alkstore.cli",
+    "alkstore.ops",
+    "alkstore.runner",
+    "alkstore.taskcore.deploy",
+    "alkstore.taskcore.inline",
+    "alkstore.taskcore.schedules.periodic",
+    "alkstore.taskcore.schedules.upkeep",
+    "alkstore.tasks.execution",
+    "alkstore.web",
+    "alkstore.worker",
+)
+# A producer declares these settings too, although only a worker stores them.
+SETTINGS = {"alkstore.taskcore.deploy", "alkstore.taskcore.deploy.settings"}
+
 TASKS = """
 import asyncio, contextlib, sys
 from alkstore import Fail, Retry, Snooze
@@ -60,26 +75,6 @@ def test_a_producer_loads_no_worker_module(program, tmp_path):
     command = [sys.executable, "-c", f"{program}print(*sys.modules)", tmp_path / "app.db"]
     done = subprocess.run(command, capture_output=True, text=True)
     assert done.returncode == 0, done.stderr
-    prefixes = ("alkstore.worker", "alkstore.runner.", "alkstore.tasks.execution")
-    optional = {f"alkstore.runner.{name}" for name in ("atomic", "results", "waiting")}
-    optional.add("alkstore.taskcore.execution.tracing")
-    assert sorted(
-        name for name in {*done.stdout.split()} - optional if name.startswith(prefixes)
-    ) == [
-        "alkstore.taskcore.execution.attempts",
-        "alkstore.taskcore.enqueue.batches",
-        "alkstore.calls.bulk",
-        "alkstore.taskcore.schedules.calendars",
-        "alkstore.taskcore.enqueue.continuation",
-        "alkstore.taskcore.schedules.cron_syntax",
-        "alkstore.taskcore.execution.dead_jobs",
-        "alkstore.taskcore.enqueue.debounce",
-        "alkstore.taskcore.declarations",
-        "alkstore.taskcore.schedules.keyed_schedules",
-        "alkstore.taskcore.execution.middleware",
-        "alkstore.taskcore.schedules.planning",
-        "alkstore.taskcore.enqueue.producer",
-        "alkstore.calls.schedule_query",
-        "alkstore.taskcore.schedules.schedule_rows",
-        "alkstore.taskcore.deploy.settings",
-    ]
+    loaded = set(done.stdout.split())
+    assert "alkstore.taskcore.enqueue.producer" in loaded
+    assert {name for name in loaded - SETTINGS if name.startswith(FORBIDDEN)} == set()

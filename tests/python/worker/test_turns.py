@@ -11,9 +11,10 @@ import pytest
 
 import alkstore
 from alkstore import Worker
-from alkstore.calls.arguments import NOTICE_TENANT
+from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.consume import claimers
 from alkstore.consume.claimers import Claimers
+from alkstore.consume.notices import takes_notices
 from alkstore.wakeup import Wakeup
 from alkstore.worker.shares import divide
 from tests.python.helpers.waiting import until
@@ -60,7 +61,7 @@ def fill(store, name, tenants, jobs):
 def serving(store, *queues, **options):
     """Run a worker, and yield the queue names of the jobs that it has run."""
     served = []
-    handlers = dict.fromkeys(queues, lambda job: served.append(job.queue))
+    handlers = dict.fromkeys(queues, takes_notices(lambda job: served.append(job.queue)))
     with running(store, handlers, **{"tenants": True, "poll_s": LONG_S} | options):
         yield served
 
@@ -85,7 +86,7 @@ def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
 ):
     queue = fill(store, "q", 200, 2)
     monkeypatch.setattr("alkstore.worker.dispatcher._MAX_SLEEP_S", 0.02)
-    with running(store, {queue: gate}, tenants=True, prefetch=0):
+    with running(store, {queue: takes_notices(gate)}, tenants=True, prefetch=0):
         until(lambda: gate.begun)
         job_id = store.queue(f"q/tenant={tenant}").enqueue(1)
         queues_asked_during(2, asked)

@@ -8,6 +8,7 @@ from collections.abc import Iterable, Iterator
 from shutil import get_terminal_size
 
 from ...calls.arguments import may_have_tenants, sized_name, whole_seconds
+from ...calls.reserved import RESERVED_PREFIX
 from ...errors import InvalidName, InvalidOption
 from ...ops import erasure
 from ...ops.formatting import Column, format_duration, json_line, table
@@ -90,7 +91,7 @@ def _purge_history(options: argparse.Namespace) -> Iterable[str]:
 
 def _erase_tenant(options: argparse.Namespace) -> Iterable[str]:
     tenant = sized_name("tenant", options.name, 255)
-    if tenant.startswith("__alkstore_"):
+    if tenant.startswith(RESERVED_PREFIX):
         raise InvalidName(
             "invalid_name: tenant must not start with the reserved prefix __alkstore_"
         )

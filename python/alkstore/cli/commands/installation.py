@@ -7,6 +7,7 @@ import re
 import sys
 from collections.abc import Iterable
 
+from ...calls.reserved import TENANT_MARK
 from ...engines.inspection import lost_tables, missing_objects
 from ...engines.installers import ENGINES, SCHEMA_VERSION, installer
 from ...errors import InvalidOption
@@ -151,7 +152,7 @@ def _new_tenants(database: Target, schema: str) -> Iterable[str]:
     """Warn about the queues whose names have gained a meaning in the upgrade."""
     sources = ("queue_stats", "schedules", "limits", "queue_settings")
     sql = " UNION ".join(
-        f"SELECT queue FROM alkstore.{view} WHERE replace(queue, '/tenant=', '') <> queue"
+        f"SELECT queue FROM alkstore.{view} WHERE replace(queue, '{TENANT_MARK}', '') <> queue"
         for view in sources
     )
     try:
@@ -163,8 +164,8 @@ def _new_tenants(database: Target, schema: str) -> Iterable[str]:
     if names:
         listed, others = ", ".join(map(repr, names[:_MOST_LISTED])), len(names) - _MOST_LISTED
         yield (
-            "WARNING: these queues are now tenants of the queue before /tenant= in their names: "
-            + (f"{listed} and {others} more" if others > 0 else listed)
+            f"WARNING: these queues are now tenants of the queue before {TENANT_MARK} "
+            "in their names: " + (f"{listed} and {others} more" if others > 0 else listed)
         )
         yield "That queue's workers, settings, statistics and bulk commands include their jobs."
 

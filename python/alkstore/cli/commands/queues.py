@@ -8,7 +8,8 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
-from ...calls.arguments import NOTICE_TENANT, split_tenant, tenant_prefix, whole_seconds_or_none
+from ...calls.arguments import split_tenant, tenant_prefix, whole_seconds_or_none
+from ...calls.reserved import NOTICE_TENANT
 from ...job import Limit
 from ...ops import bulk
 from ...ops.formatting import Column, format_duration, json_line, printable, truncate_middle

@@ -14,7 +14,7 @@ from math import inf
 from typing import Protocol, TypeVar
 
 from ...calls import Call
-from ...calls.arguments import STREAM_PREFIX
+from ...calls.reserved import STREAM_PREFIX
 from ...calls.sqlite import due_in_s, last_offset, messages
 from ..notifier import Notifier
 from ..retries import LogThrottle

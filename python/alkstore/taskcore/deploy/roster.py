@@ -16,6 +16,7 @@ from typing import NamedTuple
 
 from ...calls import sqlite
 from ...calls.deploy import locks_with_prefix, server_time_us
+from ...calls.reserved import APP_LOCK_PREFIX
 from ...engines.interface import Session
 from ...errors import Busy
 from ...store import Store
@@ -45,7 +46,7 @@ class Roster:
 
     def __init__(self, store: Store, application: str) -> None:
         self._store = store
-        self._prefix = f"alkstore-app:{digest(application)}:"
+        self._prefix = f"{APP_LOCK_PREFIX}{digest(application)}:"
         self._id = secrets.token_hex(6)
         self._lease = f"{self._prefix}worker:{self._id}"
         self._own: Member | None = None

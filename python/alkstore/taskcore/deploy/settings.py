@@ -7,7 +7,8 @@ from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple, TypeAlias
 
-from ...calls.arguments import NOTICE_TENANT, split_tenant
+from ...calls.arguments import split_tenant
+from ...calls.reserved import NOTICE_TENANT
 from ...errors import InvalidOption, is_missing_privilege
 from ...job import Limit
 from ...store import Store

@@ -10,18 +10,14 @@ from functools import partial
 
 from ...calls.arguments import split_tenant
 from ...calls.deploy import suggested_statement
+from ...calls.reserved import DECLARATION_START
 from ...engines.retries import retry
 from ...errors import AlkstoreError, Busy, Unavailable
 from ...stop import StopToken
 from ..declarations import NO_LIMIT, limit_call, limited_queues
 from ..schedules.periodic import register
 from ..schedules.planning import schedule_arguments
-from ..schedules.schedule_rows import (
-    DECLARATION_START,
-    Declaration,
-    StoredSchedule,
-    stored_schedules,
-)
+from ..schedules.schedule_rows import Declaration, StoredSchedule, stored_schedules
 from ..schedules.upkeep import optional_transaction
 from .description import Application
 from .grants import READ_SCHEDULES, Role

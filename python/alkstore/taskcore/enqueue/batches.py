@@ -34,6 +34,11 @@ class BaseBatch(Generic[P]):
         self._parent = parent
         self._children, self._size = _checked_calls(children)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if "_size" not in state:  # a pickle from before 0.14.0
+            self._children, self._size = _checked_calls(self._children)
+
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Return the batch as a call for `Task.after()`, to nest it in another batch."""
         call = self._parent._prepare(args, kwargs)

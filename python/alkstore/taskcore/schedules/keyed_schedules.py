@@ -12,6 +12,7 @@ from uuid import UUID
 from ...calls import Call, Script
 from ...calls.arguments import payload_text, short_repr, sized_name, split_tenant
 from ...calls.methods import execute_in_tx
+from ...calls.reserved import ARGS_KEY, KWARGS_KEY
 from ...errors import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
 from ...store import StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS
@@ -183,8 +184,8 @@ def _describe(task: Declaration, stored: StoredSchedule) -> TaskSchedule:
         key=str(task.key),
         name=task.name,
         schedule=task.schedule,
-        args=task.payload["args"],
-        kwargs=task.payload["kwargs"],
+        args=task.payload[ARGS_KEY],
+        kwargs=task.payload[KWARGS_KEY],
         queue=queue,
         tenant=tenant,
         options=task.options,

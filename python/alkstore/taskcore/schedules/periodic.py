@@ -11,6 +11,7 @@ from itertools import count
 from typing import Any, cast
 
 from ...calls.arguments import Duration, whole_seconds
+from ...calls.reserved import DECLARATION_START, KEYED_START
 from ...errors import InvalidName, LeadershipLost, is_missing_privilege
 from ...job import JobHandle
 from ...stop import StopToken
@@ -18,8 +19,8 @@ from ...store import Store
 from ..declarations import QUEUE_ARGUMENTS
 from .calendars import SECOND, Calendar, Cron, Daily, runs_after
 from .planning import FEWEST_KEYED_RUNS, FEWEST_RUNS, is_ahead_of_clock, schedule_arguments
-from .schedule_rows import DECLARATION_START, KEYED_START, PeriodicTask, StoredSchedule
 from .schedule_rows import Declaration as Declaration
+from .schedule_rows import PeriodicTask, StoredSchedule
 from .schedule_rows import stored_schedules as stored_schedules
 from .upkeep import (
     PlanningScheduler,

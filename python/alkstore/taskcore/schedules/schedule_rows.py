@@ -16,6 +16,14 @@ from typing import Any, NamedTuple, TypeAlias
 
 from ...calls import Call, Calls, Rows
 from ...calls.arguments import whole_seconds
+from ...calls.reserved import (
+    ARGS_KEY,
+    DECLARATION_START,
+    KEYED_START,
+    KWARGS_KEY,
+    SCHEDULED_FOR_KEY,
+    TASK_KEY,
+)
 from ...calls.rows import to_datetime
 from ...calls.schedule_query import schedule_query
 from ...errors import InvalidOption, InvalidSpec
@@ -23,10 +31,6 @@ from ...store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
 from .cron_syntax import StoredExpression
 
-DECLARATION_START = '{"periodic":'
-# A schedule that was made at run time. Releases before 0.13.0 do not recognize this format, and
-# therefore fire such a schedule without removing it as undeclared.
-KEYED_START = '{"scheduled_task":'
 _PAGE_SIZE = 500
 
 
@@ -46,7 +50,7 @@ class PeriodicTask:
         cls, name: str, schedule: Schedule, queue: str, options: Mapping[str, Any]
     ) -> PeriodicTask:
         """Return the declaration that calls the task `name` without arguments."""
-        payload = {"task": name, "args": [], "kwargs": {}}
+        payload = {TASK_KEY: name, ARGS_KEY: [], KWARGS_KEY: {}}
         return cls(name=name, schedule=schedule, queue=queue, payload=payload, options=options)
 
 
@@ -114,7 +118,7 @@ class Declaration(NamedTuple):
         zone = zone_of(calendar)
         # `Job.scheduled_for` reads this timestamp with its zone, in the format of RFC 9557.
         scheduled_for = f"{run_at.astimezone(zone).isoformat()}[{zone.key}]"
-        return {**self.payload, "scheduled_for": scheduled_for}
+        return {**self.payload, SCHEDULED_FOR_KEY: scheduled_for}
 
 
 def keyed_name(task: str, key: str) -> str:

@@ -1,0 +1,48 @@
+"""The names and payload keys to which alkstore gives a meaning.
+
+They are stored in databases, and read by SQL and by other releases, so no value may ever change.
+docs/reference/reserved-names.md lists them for users.
+"""
+
+RESERVED_PREFIX = "__alkstore_"  # of queues, schedules, locks and SQLite's private objects
+
+# Queues
+TENANT_MARK = "/tenant="
+NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per tenant
+OUTBOX_PREFIX = "__alkstore_outbox_"
+STREAM_PREFIX = "__alkstore_stream_"  # in wake-up notifications
+SHARED_LIMIT_PREFIX = "__alkstore_shared_"
+ANY_QUEUE = "__alkstore_any"
+# Receives the notices of dead jobs if a Django project has receivers of task_finished, but no
+# on_dead hook. Workers that do not send the signal, such as those of 0.14.0, do not serve it.
+SIGNAL_QUEUE = "django_signals"
+
+# Serial keys
+DEBOUNCE_PREFIX = "debounce="
+
+# Locks
+SCHEDULER_LOCK = "__alkstore_scheduler"
+APP_LOCK_PREFIX = "alkstore-app:"
+CONSUMER_LOCK_PREFIX = "stream:"
+HASHED_CONSUMER_LOCK_PREFIX = "stream#"
+
+# The starts of payloads
+DECLARATION_START = '{"periodic":'  # a periodic task's schedule, or a timer job
+# A schedule that was made at run time. Releases before 0.13.0 do not recognize this format, and
+# therefore fire such a schedule without removing it as undeclared.
+KEYED_START = '{"scheduled_task":'
+NOTICE_START = '{"queue":"'
+
+# The keys of a task's payload
+TASK_KEY = "task"
+ARGS_KEY = "args"
+KWARGS_KEY = "kwargs"
+METADATA_KEY = "metadata"
+TRACE_KEY = "trace"  # within the metadata
+TIMEOUT_KEY = "timeout_s"
+SCHEDULED_FOR_KEY = "scheduled_for"
+FROM_HOOK_KEY = "from_hook"
+BACKEND_KEY = "backend"
+
+# The keys of a notice's payload, with the types of their values
+NOTICE_KEYS = {"queue": str, "job_id": int, "last_error": str, "died_at": int}
