@@ -7,7 +7,7 @@ from contextlib import contextmanager
 from typing import TypeVar
 
 from ..calls import Call, Round, RoundResult
-from ..calls.arguments import may_have_tenants
+from ..calls.workers import postponed_parents
 from ..consume.claimers import Claimers
 from ..engines.adapters import sqlstate
 from ..engines.interface import Session
@@ -35,7 +35,6 @@ class Burst:
         sweeper: Sweeper | None,
     ) -> None:
         self._queues = list(settings.handlers)
-        self._bases = list(filter(may_have_tenants, self._queues)) if settings.tenants else []
         self._shutdown = shutdown
         self._in_flight = in_flight
         self._claimers = claimers
@@ -80,13 +79,13 @@ class Burst:
         return (
             any(each <= 0 for each in due_s.values())
             or self._has_held_jobs(set(due_s))
-            or bool(self._bases and execute(calls.active_tenants(self._bases)))
+            or bool(self._claimers.active_tenants(self._session))
         )
 
     def _has_held_jobs(self, queues: set[str]) -> bool:
         """True if a queue only looks empty because of its limit or a postponed parent."""
         session = self._session
-        parents = None if session.calls.SINGLE_WRITER else _postponed_parents(sorted(queues))
+        parents = None if session.calls.SINGLE_WRITER else postponed_parents(sorted(queues))
         calls = [session.calls.limited_backlogs(), *([parents] if parents else [])]
         return bool(queues) and any(queues & session.execute(call) for call in calls)
 
@@ -118,9 +117,3 @@ class _BurstSession(Session):
             if sqlstate(error) == _INSUFFICIENT_PRIVILEGE:
                 self._shutdown.fail(error)
             raise
-
-
-def _postponed_parents(queues: list[str]) -> Call[set[str]]:
-    """Return the queues in which a claim has postponed a parent, which only PostgreSQL does."""
-    sql = "SELECT queue FROM alkstore._postponed_parents WHERE queue = ANY ($1::text[])"
-    return Call(sql, (queues,), lambda rows: {queue for (queue,) in rows})

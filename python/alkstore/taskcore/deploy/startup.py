@@ -9,18 +9,15 @@ from datetime import datetime
 from functools import partial
 
 from ...calls.arguments import split_tenant
+from ...calls.deploy import suggested_statement
+from ...calls.reserved import DECLARATION_START
 from ...engines.retries import retry
 from ...errors import AlkstoreError, Busy, Unavailable
 from ...stop import StopToken
 from ..declarations import NO_LIMIT, limit_call, limited_queues
 from ..schedules.periodic import register
 from ..schedules.planning import schedule_arguments
-from ..schedules.schedule_rows import (
-    DECLARATION_START,
-    Declaration,
-    StoredSchedule,
-    stored_schedules,
-)
+from ..schedules.schedule_rows import Declaration, StoredSchedule, stored_schedules
 from ..schedules.upkeep import optional_transaction
 from .description import Application
 from .grants import READ_SCHEDULES, Role
@@ -115,7 +112,8 @@ class Startup:
             return
         for change in notices.changes(store, [*self.application.queues, *self._served]):
             if not self.role.may(change.call):
-                notices.warn(f"run SELECT alkstore.{change} as a role with alkstore.grant_operator")
+                statement = suggested_statement("alkstore", [str(change)])
+                notices.warn(f"run {statement} as a role with alkstore.grant_operator")
                 continue
             try:
                 change.apply(store)

@@ -12,9 +12,9 @@ from dataclasses import replace
 from functools import partial
 from typing import Any, Generic, ParamSpec
 
-from ...calls import Call, Execute, Operation, no_rows, run_script
+from ...calls import Call, Execute, Operation, run_script
 from ...calls.arguments import payload_text, short_repr, whole_seconds_or_none
-from ...calls.atomic import atomically
+from ...calls.atomic import READ_COMMITTED, atomically
 from ...calls.bulk import check_calls, enqueue_tree
 from ...calls.methods import execute_in_tx
 from ...errors import InvalidOption, InvalidPayload
@@ -25,9 +25,6 @@ from .producer import Enqueueing, PreparedCall, Producer, Stores, shared_tx
 
 P = ParamSpec("P")
 
-# At a stricter level, a heartbeat or another child's continuation causes a serialization failure.
-_READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_rows)
-
 
 class BaseBatch(Generic[P]):
     """A task and the calls that it is to wait for. Each task API adds its `enqueue()`."""
@@ -36,6 +33,11 @@ class BaseBatch(Generic[P]):
         _check_parent(parent)
         self._parent = parent
         self._children, self._size = _checked_calls(children)
+
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        vars(self).update(state)
+        if "_size" not in state:  # a pickle from before 0.14.0
+            self._children, self._size = _checked_calls(self._children)
 
     def prepare(self, /, *args: P.args, **kwargs: P.kwargs) -> PreparedCall:
         """Return the batch as a call for `Task.after()`, to nest it in another batch."""
@@ -156,7 +158,9 @@ class Tree:
             sets_isolation = not calls.SINGLE_WRITER and not self._is_in_transaction()
             with sync_store.transaction() as tx:
                 if sets_isolation:
-                    execute(_READ_COMMITTED.within(tx))
+                    # At a stricter level, a heartbeat or another child's continuation causes a
+                    # serialization failure.
+                    execute(READ_COMMITTED.within(tx))
                 return run_script(script(), execute, tx)
 
         return in_own_transaction
