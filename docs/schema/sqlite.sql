@@ -1910,6 +1910,34 @@ BEGIN
   UPDATE __alkstore_job_2 SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
 END;
 
+CREATE VIEW alkstore_debounce(
+  queue, unique_key, payload, delay_s, max_delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_debounce_call INSTEAD OF INSERT ON alkstore_debounce
+BEGIN
+  INSERT INTO alkstore_replace_job VALUES (NEW.queue, NEW.unique_key, NEW.payload, coalesce(NEW.delay_s, -1), NEW.max_delay_s);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key must start with debounce=') WHERE NEW.serial_key NOT GLOB 'debounce=*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a unique_key of over 246 bytes requires the serial_key debounce=<its hexadecimal SHA-256>')
+  WHERE NEW.serial_key IS NULL AND length(CAST(NEW.unique_key AS BLOB)) > 246;
+  INSERT INTO alkstore_enqueue(
+    queue, unique_key, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, serial_key)
+  VALUES (
+    NEW.queue, NEW.unique_key, NEW.payload, min(NEW.delay_s + 0, coalesce(NEW.max_delay_s, NEW.delay_s) + 0), NEW.priority,
+    NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s,
+    coalesce(NEW.serial_key, 'debounce=' || NEW.unique_key));
+  SELECT CASE
+    WHEN NEW.expires_s - coalesce(NEW.max_delay_s, NEW.expires_s) <= 0 THEN
+      RAISE(ABORT, 'AK003 invalid_option: expires_s requires a smaller max_delay_s')
+    WHEN changes() = 0 THEN RAISE(IGNORE)
+  END;
+END;
+
+CREATE VIEW alkstore_debounced(job_id) AS
+SELECT id FROM __alkstore_key NOT INDEXED WHERE unique_key IS NOT NULL ORDER BY id DESC LIMIT 1;
+
 CREATE VIEW alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive
@@ -2160,6 +2188,34 @@ SELECT e.json, e.value, max((
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
+
+CREATE VIEW alkstore_claim_job(queue, job_id, worker_id) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_job_check INSTEAD OF INSERT ON alkstore_claim_job
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_claim_job
+  SELECT id, queue, NEW.worker_id, now
+  FROM __alkstore_job_2 j NOT INDEXED,
+    (SELECT now, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1) AS base FROM __alkstore_clock)
+  WHERE id = NEW.job_id AND queue = NEW.queue AND ready < 2 AND due_at <= now AND coalesce(expires_at, now) >= now
+    AND attempts - released < max_attempts AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = j.id) IS NULL
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue IN (j.queue, base))
+    AND (queue = base || '/tenant=__alkstore_notices'
+      OR NOT EXISTS (SELECT 1 FROM __alkstore_allowance WHERE queue = '__alkstore_shared_' || base AND jobs < 1));
+END;
+
+CREATE VIEW __alkstore_claim_job(id, queue, worker_id, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_job_call INSTEAD OF INSERT ON __alkstore_claim_job
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, 1);
+  SELECT RAISE(IGNORE) FROM __alkstore_allowance WHERE queue = NEW.queue AND jobs < 1;
+  INSERT INTO __alkstore_take(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
 
 CREATE VIEW alkstore_active_tenants(queue, tenant_queue) AS
 SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
@@ -4167,7 +4223,7 @@ FROM json_each(
   "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option",
   "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name",
   "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task",
-  "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claimable", "__alkstore_clock",
+  "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
   "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt",
   "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
   "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_history",
@@ -4194,26 +4250,26 @@ FROM json_each(
   "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
   "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
   "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
-  "alkstore_child_results", "alkstore_claim", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
-  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
-  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
-  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
-  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
-  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
-  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
-  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
-  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
-  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
-  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
-  "alkstore_workers"],
+  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_stop",
+  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
+  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
+  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+  "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
+  "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
+  "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
+  "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress",
+  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call",
   "__alkstore_acquire_lock_check", "__alkstore_add_activity_call", "__alkstore_add_child_call",
   "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
@@ -4228,8 +4284,9 @@ FROM json_each(
   "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
   "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
   "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call",
-  "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_limited",
-  "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check", "__alkstore_count_deleted_call",
+  "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call",
+  "__alkstore_claim_job_check", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
+  "__alkstore_claim_with_key_prefetch_check", "__alkstore_count_deleted_call", "__alkstore_debounce_call",
   "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
   "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
   "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",

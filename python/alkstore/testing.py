@@ -14,7 +14,7 @@ from __future__ import annotations
 import asyncio
 import logging
 from collections import deque
-from collections.abc import Callable, Coroutine, Iterable, Iterator, Mapping
+from collections.abc import Callable, Container, Coroutine, Iterable, Iterator, Mapping
 from contextlib import closing, contextmanager
 from contextvars import Context, copy_context
 from functools import partial
@@ -28,8 +28,10 @@ from .calls.arguments import (
     tenant_prefix,
     tenant_queue_name,
 )
+from .calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from .calls.rows import decode_payload
 from .calls.transaction import AsyncTx, SyncTx
+from .consume.notices import skipped_notice_queues
 from .engines.interface import BaseStore
 from .errors import is_missing_privilege
 from .job import Handler, JobHandle, check_result
@@ -111,9 +113,9 @@ def _django_calls(task: Any, queue: str | QueueBase[Any]) -> list[dict[str, Any]
     function = partial(task.func, None) if task.takes_context else task.func
     names = (task.module_path, getattr(task, "stored_name", None) or task.module_path)
     return [
-        signature(function).bind(*each.get("args") or [], **each.get("kwargs") or {}).arguments
+        signature(function).bind(*each.get(ARGS_KEY) or [], **each.get(KWARGS_KEY) or {}).arguments
         for each in enqueued(cast(Store, integration.store), queue)
-        if isinstance(each, dict) and each.get("task") in names
+        if isinstance(each, dict) and each.get(TASK_KEY) in names
     ]
 
 
@@ -168,7 +170,8 @@ def drain(
         return _drain(store.store, handlers, fast_forward, sweep, store._lifespan)
     if not isinstance(store, BaseStore) or handlers is None or queues is not None:
         raise TypeError("call drain(store, handlers), drain(app) or drain(app, queues=[...])")
-    return _drain(store, handlers, fast_forward)
+    skipped = skipped_notice_queues({queue_name(queue): each for queue, each in handlers.items()})
+    return _drain(store, handlers, fast_forward, skipped=skipped)
 
 
 def _drain(
@@ -177,12 +180,13 @@ def _drain(
     fast_forward: bool,
     sweep: Callable[[], None] = lambda: None,
     lifespan: Lifespan | None = None,
+    skipped: Container[str] = (),
 ) -> Any:
     by_queue = {queue_name(queue): handler for queue, handler in handlers.items()}
     routes = Routes(by_queue)
     sync_store = store._sync_store
     scope, context = LifespanScope(lifespan), copy_context()
-    jobs = _Jobs(sync_store, list(by_queue), fast_forward, sweep, scope)
+    jobs = _Jobs(sync_store, list(by_queue), fast_forward, sweep, scope, skipped)
     if store is not sync_store:
         return _drain_async(store, jobs, routes)
     count = 0
@@ -285,11 +289,13 @@ class _Jobs:
         fast_forward: bool,
         sweep: Callable[[], None],
         lifespan: LifespanScope,
+        skipped: Container[str] = (),
     ) -> None:
         self.lifespan = lifespan
         self._store = cast(Store, store)
         self._calls, self._execute = self._store._calls, self._store._execute
         self._queues = queues
+        self._skipped_queues = skipped
         self._fast_forward = fast_forward
         self._sweep = sweep
         self._skipped_s = 0.0  # how far the simulated time is ahead of the database's clock
@@ -332,6 +338,8 @@ class _Jobs:
         delayed = []
         rows = self._execute(lambda: Call(f"{select} WHERE {_IS_DELAYED}", (), list))
         for queue, job_id, attempts, priority, due_at, now in rows:
+            if queue in self._skipped_queues:
+                continue
             if queue in self._queues or split_tenant(queue)[0] in self._queues:
                 # A delay starts at the simulated time at which it was set.
                 simulated = self._due_at.setdefault((job_id, attempts), due_at + self._skipped_s)
@@ -368,7 +376,8 @@ class _Jobs:
         """Claim from a queue and from each of its tenants in turn, until each was empty."""
         turns = deque([queue])
         if may_have_tenants(queue):
-            turns += self._execute(lambda: self._calls.active_tenants([queue]))
+            active = self._execute(lambda: self._calls.active_tenants([queue]))
+            turns += (each for each in active if each not in self._skipped_queues)
         while turns:
             if jobs := claim_ignoring_limits(self._store, name := turns.popleft(), "drain"):
                 turns.append(name)

@@ -17,6 +17,7 @@ from django.conf import settings
 from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
+from ..calls.reserved import ARGS_KEY, BACKEND_KEY, DEBOUNCE_PREFIX, KWARGS_KEY, TASK_KEY
 from ..job import Fail, JobHandle, JobRecord, Retry, Snooze
 from ..taskcore.declarations import call_signature
 from ..taskcore.execution.attempts import unknown_task, wait_for_deploy
@@ -46,7 +47,7 @@ _reporting = Lock()
 
 def find_task(job: JobHandle[Any]) -> Any:
     """Return the task as enqueued. Raises Snooze or Retry if unknown."""
-    name = job.payload["task"]
+    name = job.payload[TASK_KEY]
     try:
         declared = declared_task(name)
     except Exception as error:
@@ -59,16 +60,17 @@ def find_task(job: JobHandle[Any]) -> Any:
 def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
     """Return a copy of a task with the options of its job."""
     queue, tenant = split_tenant(job.queue)
+    is_debounced = (job.serial_key or "").startswith(DEBOUNCE_PREFIX)
     enqueued = {
         "queue_name": queue,
         "tenant": tenant,
         "priority": job.priority,
         # The caller did not pass a debounce key, and it would conflict with another debounce_s.
-        "serial_key": None if (job.serial_key or "").startswith("debounce=") else job.serial_key,
+        "serial_key": None if is_debounced else job.serial_key,
         "max_attempts": job.max_attempts,
     }
-    if job.payload.get("backend") in list(task_backends):
-        enqueued["backend"] = job.payload["backend"]
+    if job.payload.get(BACKEND_KEY) in list(task_backends):
+        enqueued["backend"] = job.payload[BACKEND_KEY]
     known = ("tenant", "serial_key") if enqueued["serial_key"] else ("tenant",)
     # using() would validate the copy. A stored job must run even if its queue has left QUEUES, or
     # if it was enqueued from SQL with a priority outside Django's range.
@@ -98,7 +100,7 @@ class _DjangoSteps(Steps):
         if job._is_in_test:
             job._state.task_result = self._result
         super().__init__(
-            getattr(task, "stored_name", None) or job.payload["task"],
+            getattr(task, "stored_name", None) or job.payload[TASK_KEY],
             partial(_call, task, function, self._result),
             declared_middleware(),
             getattr(task, "retry_on", None),
@@ -133,7 +135,7 @@ def running_result(
     task: Any, job: JobHandle[Any] | JobRecord, started_at: datetime | None = None
 ) -> TaskResult:
     """Describe the job's latest attempt, which by default started with its claim."""
-    args, kwargs = job.payload.get("args") or [], job.payload.get("kwargs") or {}
+    args, kwargs = job.payload.get(ARGS_KEY) or [], job.payload.get(KWARGS_KEY) or {}
     result = new_result(task, task.backend, args, kwargs)
     started_at = started_at or django_time(job.claimed_at)
     attempts = job.attempts - job.released if isinstance(job, JobRecord) else job.counted_attempt

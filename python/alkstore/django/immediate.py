@@ -10,6 +10,7 @@ from contextvars import Token
 from datetime import UTC, datetime
 from typing import Any, cast
 
+from ..calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ..job import JobHandle
 from ..taskcore.declarations import queue_of
 from ..taskcore.execution.attempts import _current_job, running_job
@@ -63,7 +64,8 @@ def _started(sender: Any, task_result: Any, **_: Any) -> None:
         id=0,
         queue=queue_of(task.queue_name, getattr(task, "tenant", None)),
         payload_text=json.dumps(
-            {"task": name, "args": task_result.args, "kwargs": task_result.kwargs}, skipkeys=True
+            {TASK_KEY: name, ARGS_KEY: task_result.args, KWARGS_KEY: task_result.kwargs},
+            skipkeys=True,
         ),
         priority=task.priority,
         attempts=1,

@@ -15,6 +15,7 @@ from django.utils import timezone
 
 from ..calls import Call
 from ..calls.arguments import seconds, split_tenant
+from ..calls.reserved import ARGS_KEY, BACKEND_KEY, KWARGS_KEY
 from ..store import Store, StoreCalls
 from ..taskcore.declarations import DEBOUNCE_OPTIONS, QUEUE_ARGUMENTS
 from ..taskcore.enqueue.batches import Tree
@@ -101,7 +102,7 @@ class DjangoProducer(Producer):
         has_changes = tenant is None or "tenant" in changes
         self._changes = changes if has_changes else {**changes, "tenant": tenant}
         if getattr(declared, "backend", self.backend.alias) != self.backend.alias:
-            self._extras["backend"] = self.backend.alias
+            self._extras[BACKEND_KEY] = self.backend.alias
 
     def enqueue(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
         payload = self._payload(args, kwargs)
@@ -119,7 +120,7 @@ class DjangoProducer(Producer):
         owners = tasks or [sender] * len(payloads)
         if not any(each.is_stored for each in owners or [sender]):
             return [
-                each.task.enqueue(*payload["args"], **payload["kwargs"])
+                each.task.enqueue(*payload[ARGS_KEY], **payload[KWARGS_KEY])
                 for each, payload in zip(owners, payloads, strict=True)
             ]
         for each in tasks:
@@ -211,7 +212,7 @@ def _announce(jobs: Iterable[tuple[Any, dict[str, Any], int | None]]) -> list[Ta
     added: dict[StoringBackend, dict[tuple[str, int], TaskResult]] = defaultdict(dict)
     for producer, payload, job_id in jobs:
         backend = producer.backend
-        result = new_result(producer.task, backend.alias, payload["args"], payload["kwargs"])
+        result = new_result(producer.task, backend.alias, payload[ARGS_KEY], payload[KWARGS_KEY])
         overwrite(result, id=str(job_id or ""), enqueued_at=now)
         results.append(result)
         if job_id is not None:

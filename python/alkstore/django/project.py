@@ -16,6 +16,7 @@ from django.conf import settings
 from django.core.exceptions import ImproperlyConfigured
 from django.db import DEFAULT_DB_ALIAS, connections
 
+from ..calls.reserved import SIGNAL_QUEUE
 from ..runner.options import Options
 from ..store import Store, open
 from ..target import display_name
@@ -31,7 +32,7 @@ from .routes import router
 from .signals import has_finished_receivers
 from .sqlite3.pool import close_idle
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
-from .unfinished import SIGNAL_QUEUE, report_killed, report_overdue, wait_for_reports
+from .unfinished import report_killed, report_overdue, wait_for_reports
 
 log = logging.getLogger("alkstore")
 

@@ -7,6 +7,7 @@ from types import SimpleNamespace
 from typing import Any
 
 from ..calls.arguments import short_repr, split_tenant
+from ..calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
 from ..errors import is_missing_privilege
 from ..job import Fail
 from ..taskcore.execution.attempts import name_in
@@ -96,7 +97,9 @@ def _as_enqueued(declared: Any, stored: StoredJob, payload: dict[str, Any]) -> A
 
 
 def _result_of(stored: StoredJob, task: Any, payload: dict[str, Any]) -> TaskResult:
-    result = new_result(task, task.backend, payload.get("args") or [], payload.get("kwargs") or {})
+    result = new_result(
+        task, task.backend, payload.get(ARGS_KEY) or [], payload.get(KWARGS_KEY) or {}
+    )
     starts = [claimed_at for _, claimed_at in stored.claims]
     overwrite(
         result,
@@ -123,7 +126,7 @@ def _find(backend: Any, result_id: object, tenant: str | None) -> StoredJob | No
     if not re.fullmatch(r"[1-9][0-9]{0,18}", text := str(result_id)) or int(text) >= 2**63:
         return None
     status = read_status(None, int(text))
-    if status.queue is None or status.queue.startswith("__alkstore_"):
+    if status.queue is None or status.queue.startswith(RESERVED_PREFIX):
         return None
     base, found_tenant = split_tenant(status.queue)
     if tenant not in (None, found_tenant) or (

@@ -11,6 +11,7 @@ from typing import Any, cast
 from weakref import WeakKeyDictionary
 
 from ..calls.arguments import payload_text
+from ..calls.reserved import TASK_KEY
 from ..job import JobHandle
 from ..taskcore.execution.results import AttemptResult
 from .framework import normalize_json
@@ -41,7 +42,7 @@ class ReturnValue(AttemptResult):
     """
 
     def __init__(self, task: Any, job: JobHandle[Any]) -> None:
-        self._name = job.payload["task"]
+        self._name = job.payload[TASK_KEY]
         self._keep: bool | None = getattr(task, "keep_result", None)
         super().__init__(self._name, _JsonCodec(), job)
         if not self._keep:

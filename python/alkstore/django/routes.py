@@ -14,6 +14,7 @@ from typing import Any
 from django.db import connections
 
 from ..calls.arguments import seconds
+from ..calls.reserved import SIGNAL_QUEUE
 from ..engines.adapters import SQLITE
 from ..job import JobHandle, is_async
 from ..taskcore.deploy.settings import QueueSettings
@@ -31,7 +32,7 @@ from .loops import to_sync
 from .middleware import awaited_methods
 from .producer import name_of
 from .sqlite3.pool import reuse_connections
-from .unfinished import SIGNAL_QUEUE, execute_hook, report_notice
+from .unfinished import execute_hook, report_notice
 
 _Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
 

@@ -12,6 +12,7 @@ from asgiref.sync import sync_to_async
 from django.core.exceptions import ImproperlyConfigured
 
 from ..calls.arguments import Duration
+from ..consume.notices import takes_notices
 from ..job import JobHandle
 from ..taskcore.declarations import check_keep_result, check_periodic_call, exception_classes
 from ..taskcore.deploy.settings import QueueSettings
@@ -268,6 +269,7 @@ def periodic_tasks() -> list[PeriodicTask]:
     ]
 
 
+@takes_notices
 def run(job: JobHandle[Any]) -> None:
     """Run the Django task that a job contains. Use this as the handler of your own `Worker`.
 

@@ -23,10 +23,6 @@ from .framework import is_task
 from .lifespans import using_lifespan_loop
 from .signals import has_finished_receivers
 
-# Receives the notices of dead jobs if the project has receivers of task_finished, but no on_dead
-# hook. Workers that do not send the signal, such as those of 0.14.0, do not serve this queue.
-SIGNAL_QUEUE = "django_signals"
-
 _THREAD_NAME = "alkstore task_finished"
 _EXIT_WAIT_S = 5.0
 

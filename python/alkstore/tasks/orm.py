@@ -34,9 +34,9 @@ def _extend_health_check() -> None:
         original(connection)
         # Without a worker, the connections are those of a test or a request.
         if (job := running_job()) is not None and not job._is_in_test:
-            checked = vars(job).setdefault("_checked_connections", set())
-            if id(connection) not in checked:
-                checked.add(id(connection))
+            state = job._state
+            if id(connection) not in state.checked_connections:
+                state.checked_connections |= {id(connection)}
                 _close_if_lost(connection)
 
     BaseDatabaseWrapper.close_if_health_check_failed = check

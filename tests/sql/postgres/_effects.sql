@@ -8,11 +8,12 @@ AS $$
 BEGIN
   SET CONSTRAINTS ALL IMMEDIATE;
   PERFORM set_config('alkstore._marks', '', true);
-  TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
-    alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._setting, alkstore._queue_limit,
-    alkstore._receipt, alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt,
-    alkstore._child, alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status, alkstore._task_activity,
-    alkstore._backlog_sample RESTART IDENTITY;
+  -- Truncating is slow, so skip the tables that have neither a page nor a sequence.
+  EXECUTE (
+    SELECT format('TRUNCATE %s RESTART IDENTITY', string_agg(c.oid::regclass::text, ', '))
+    FROM pg_class c
+    WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind = 'r'
+      AND (pg_relation_size(c.oid) > 0 OR (SELECT bool_or(a.attidentity <> '') FROM pg_attribute a WHERE a.attrelid = c.oid)));
   PERFORM pg_temp.set_now('2001-09-09 01:46:40+00');
 END $$;
 

@@ -38,6 +38,7 @@ from ...calls.arguments import (
 )
 from ...calls.bulk import check_calls, enqueue_each
 from ...calls.methods import execute_in_tx
+from ...calls.reserved import ARGS_KEY, KWARGS_KEY, METADATA_KEY, TASK_KEY, TIMEOUT_KEY
 from ...calls.transaction import AsyncTx, Tx
 from ...errors import InvalidOption, InvalidPayload
 from ...job import Limit
@@ -100,6 +101,10 @@ class PreparedCall:
     # The number of all descendants, and the bytes of their payloads.
     _size: tuple[int, int] = field(default=(0, 0), repr=False, compare=False)
 
+    def __setstate__(self, state: dict[str, Any]) -> None:
+        """A pickle from an early release has only the payload."""
+        vars(self).update({"_changes": {}} | state)
+
 
 class Producer:
     """Enqueues the calls of one task with one set of options.
@@ -131,7 +136,7 @@ class Producer:
         if timeout_s is not None:
             timeout_s = seconds("timeout_s", timeout_s)
             if timeout_s != self._definition.timeout_s:
-                self._extras["timeout_s"] = timeout_s
+                self._extras[TIMEOUT_KEY] = timeout_s
 
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
         """Validate the arguments of a call, and return them as JSON values."""
@@ -200,7 +205,7 @@ class Producer:
 
     def _payload(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> dict[str, Any]:
         args, kwargs = self._encode(args, kwargs)
-        return mark_if_from_hook({"task": self.name, "args": args, "kwargs": kwargs})
+        return mark_if_from_hook({TASK_KEY: self.name, ARGS_KEY: args, KWARGS_KEY: kwargs})
 
     def _job_arguments(self, store: StoreCalls[Any]) -> dict[str, Any]:
         """Return the arguments of the SQL call `enqueue`, except for the payload."""
@@ -277,7 +282,7 @@ class Producer:
         """Return the task that enqueues a batch, the payloads, and their tasks if those differ."""
         payloads, changes, size, tx = [], [], 0, self._options.get("tx")
         for count, call in enumerate(calls, 1):
-            if not isinstance(call, PreparedCall) or call._payload["task"] != self.name:
+            if not isinstance(call, PreparedCall) or call._payload[TASK_KEY] != self.name:
                 raise InvalidPayload(
                     "invalid_payload: each item of a batch must come from the prepare() method of "
                     f"task {self.name!r}, but one is {short_repr(call)}"
@@ -341,7 +346,7 @@ def enqueue_step(
     payloads: list[dict[str, Any]], context: TaskContext, last: ExitStack
 ) -> Iterator[Enqueueing]:
     """Add the metadata. If middleware suppresses a failure, `last` raises it: there is no job."""
-    metadata = {"metadata": context.metadata} if context.metadata else {}
+    metadata = {METADATA_KEY: context.metadata} if context.metadata else {}
     try:
         yield [payload | metadata for payload in payloads], context.job_ids
     except BaseException as error:

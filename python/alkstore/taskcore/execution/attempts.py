@@ -7,6 +7,7 @@ from contextvars import ContextVar
 from typing import Any
 
 from ...calls.arguments import short_repr
+from ...calls.reserved import ARGS_KEY, KWARGS_KEY, METADATA_KEY, TASK_KEY
 from ...errors import InvalidPayload
 from ...job import JobHandle, Retry, Snooze
 
@@ -24,7 +25,11 @@ _MIN_DEPLOY_DELAY_S, _MAX_DEPLOY_DELAY_S = 5, 60
 _UNKNOWN_TASK_DELAY_S = 60
 _UNKNOWN_TASK_LAST_DELAY_S = 600
 
-_OPTIONAL_KEYS = (("args", list, "array"), ("kwargs", dict, "object"), ("metadata", dict, "object"))
+_OPTIONAL_KEYS = (
+    (ARGS_KEY, list, "array"),
+    (KWARGS_KEY, dict, "object"),
+    (METADATA_KEY, dict, "object"),
+)
 
 
 def current_job() -> JobHandle[Any]:
@@ -51,7 +56,7 @@ def running_job() -> JobHandle[Any] | None:
 
 def name_in(payload: Any) -> str:
     """Check the structure of a payload, and return the name of its task."""
-    if not isinstance(payload, dict) or not isinstance(name := payload.get("task"), str):
+    if not isinstance(payload, dict) or not isinstance(name := payload.get(TASK_KEY), str):
         raise InvalidPayload(
             "invalid_payload: the payload must be a JSON object with the task's name as "
             f'"task", not {short_repr(payload)}'

@@ -9,14 +9,16 @@ from datetime import datetime
 from inspect import Signature
 from typing import Any, NamedTuple, TypeAlias
 
-from ...calls.arguments import (
-    NOTICE_TENANT,
-    public_name,
-    short_repr,
-    split_tenant,
-    tenant_queue_name,
-)
+from ...calls.arguments import public_name, short_repr, split_tenant, tenant_queue_name
 from ...calls.methods import CallExecutor
+from ...calls.reserved import (
+    ARGS_KEY,
+    FROM_HOOK_KEY,
+    KWARGS_KEY,
+    NOTICE_KEYS,
+    NOTICE_START,
+    NOTICE_TENANT,
+)
 from ...calls.rows import to_datetime
 from ...errors import InvalidName, InvalidOption, InvalidPayload
 from ...job import Fail, JobHandle, JobRecord, validate_handler
@@ -28,9 +30,6 @@ FindSignature: TypeAlias = Callable[[str], Signature | None]
 
 HOOK_NAME = "on_dead"  # stands for a task's name in the log
 OMITTED: Any = ...  # distinguishes @on_dead(...) from on_dead(None)
-
-_NOTICE_KEYS = {"queue": str, "job_id": int, "last_error": str, "died_at": int}
-_FROM_HOOK = "from_hook"  # a key of a task's payload
 
 
 @dataclass(frozen=True)
@@ -115,9 +114,9 @@ def dead_hook(function: Any, notice_queue: str | None, declared: DeadHook | None
 
 def is_notice(job: JobHandle[Any]) -> bool:
     """True if the payload has the form that `set_dead_notice` writes."""
-    if job.payload_text.startswith('{"queue":"'):
+    if job.payload_text.startswith(NOTICE_START):
         with suppress(InvalidPayload):
-            return {key: type(value) for key, value in job.payload.items()} == _NOTICE_KEYS
+            return {key: type(value) for key, value in job.payload.items()} == NOTICE_KEYS
     return False
 
 
@@ -135,12 +134,12 @@ def hook_function(hook: DeadHook | None, notice: JobHandle[Any]) -> Callable[...
 def mark_if_from_hook(payload: dict[str, Any]) -> dict[str, Any]:
     """Mark the payload of a new task if the hook, or a task with that mark, is enqueueing it."""
     if (job := running_job()) is not None and (is_notice(job) or _is_from_hook(job)):
-        payload[_FROM_HOOK] = True
+        payload[FROM_HOOK_KEY] = True
     return payload
 
 
 def _is_from_hook(job: JobHandle[Any] | JobRecord) -> bool:
-    return job.payload.get(_FROM_HOOK) is True
+    return job.payload.get(FROM_HOOK_KEY) is True
 
 
 def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSignature) -> DeadJob:
@@ -166,7 +165,7 @@ def read_dead_job(store: CallExecutor[Any], notice: JobHandle[Any], find: FindSi
             short_repr(task),
             job_id,
         )
-    args, kwargs = record.payload.get("args") or [], record.payload.get("kwargs") or {}
+    args, kwargs = record.payload.get(ARGS_KEY) or [], record.payload.get(KWARGS_KEY) or {}
     return DeadJob(*death, record, task, args, kwargs, _by_name(find(task), args) | kwargs)
 
 

@@ -4,6 +4,7 @@ from collections.abc import Callable
 from typing import Any
 
 from ...calls.arguments import seconds
+from ...calls.reserved import TIMEOUT_KEY
 from ...errors import InvalidOption, InvalidPayload
 from ...job import Fail, JobHandle
 from ...worker.handlers import Route
@@ -26,7 +27,7 @@ def route(
         return notice_route(job)
     try:
         found = task_route(name_in(payload := job.payload), job)
-        timeout_s = payload.get("timeout_s")  # from using(timeout_s=...)
+        timeout_s = payload.get(TIMEOUT_KEY)  # from using(timeout_s=...)
         return found if timeout_s is None else found._with_timeout(seconds("timeout_s", timeout_s))
     except InvalidPayload as error:
         raise Fail(str(error)) from None

@@ -11,6 +11,7 @@ from time import monotonic
 from typing import Any
 
 from ...calls.arguments import split_tenant
+from ...calls.reserved import METADATA_KEY
 from ...job import JobHandle, RestoreChildren, Retry, Snooze, check_result, is_async
 from .attempts import _current_job, log
 from .middleware import Middleware, TaskContext, applied, applied_async
@@ -131,7 +132,7 @@ class Steps:
 
     def _context(self, job: JobHandle[Any]) -> TaskContext:
         queue, tenant = split_tenant(job.queue)
-        metadata = dict(job.payload.get("metadata") or {})
+        metadata = dict(job.payload.get(METADATA_KEY) or {})
         return TaskContext(self.name, queue, job, metadata, tenant=tenant)
 
     def _describe(self, job: JobHandle[Any]) -> tuple[str, int, int]:

@@ -5,6 +5,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 
+from ...calls.reserved import TRACE_KEY
 from ...job import JobHandle, Snooze
 from .middleware import TaskContext
 
@@ -40,7 +41,7 @@ class OpenTelemetry:
             headers: dict[str, str] = {}
             propagate.inject(headers)
             if headers:
-                context.metadata["trace"] = headers
+                context.metadata[TRACE_KEY] = headers
             yield
             if len(context.job_ids) == 1:
                 span.set_attribute("messaging.message.id", str(context.job_ids[0]))
@@ -50,7 +51,7 @@ class OpenTelemetry:
     @contextmanager
     def _process(self, context: TaskContext, job: JobHandle) -> Iterator[None]:
         # Any producer can write the metadata, and invalid headers must not fail the job.
-        stored = context.metadata.get("trace")
+        stored = context.metadata.get(TRACE_KEY)
         items = stored.items() if isinstance(stored, dict) else ()
         token = attach(
             propagate.extract({key: text for key, text in items if isinstance(text, str)})
