@@ -26,7 +26,6 @@ class Family:
 
     def __init__(self) -> None:
         self.unfinished: set[int] = set()
-        self.held: dict[int, JobHandle[Any]] = {}
         self.errors: list[Exception] = []
 
 

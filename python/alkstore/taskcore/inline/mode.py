@@ -230,6 +230,3 @@ class _Run:
                 )
         if self._outer is None:
             self._families.discard(self.family)
-            for job in list(self.family.held.values()):
-                job._bind(self.store)
-                job.release()
