@@ -21,7 +21,7 @@
 -- A remedy in `found` is a template. Names are untrusted input, so only the final SELECT inserts them, with quoting. It
 -- replaces %quoted with the subject as a SQL literal, and %command with the arguments of `alkstore work` for that queue.
 -- substr(..., 19) removes the prefix __alkstore_outbox_ from a queue name.
--- Before that, `marked` replaces %sweep with the call that sweeps the subject.
+-- Before that, `marked` replaces <sweep> with the call that sweeps the subject.
 --
 -- - The final SELECT makes only one replacement, because the name may itself contain %command or %quoted.
 -- - In a command, a name that starts with a hyphen goes after --, or it would be read as an option.
@@ -55,7 +55,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
 marked AS MATERIALIZED (
   SELECT
     severity, finding, subject, since, detail,
-    replace(remedy, '%sweep', 'INSERT INTO alkstore_sweep_expired'
+    replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
       || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
     iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
       instr(subject, '/tenant='), 0) AS tenant_at

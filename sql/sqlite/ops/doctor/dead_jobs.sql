@@ -27,5 +27,5 @@ FROM dead WHERE NOT is_over GROUP BY queue
 UNION ALL
 SELECT
   'notice', 'unpruned', queue, NULL,
-  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '%sweep'
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '<sweep>'
 FROM dead WHERE is_over GROUP BY queue;

@@ -21,7 +21,7 @@ kept(queue) AS (
 )
 SELECT
   'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
-  '%sweep  -- then sweep the queue regularly'
+  '<sweep>  -- then sweep the queue regularly'
 FROM (
   SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
   FROM (

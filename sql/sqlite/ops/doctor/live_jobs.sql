@@ -112,7 +112,7 @@ WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 360
 UNION ALL
 SELECT
   'warning', 'unswept', base, NULL,
-  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '%sweep'
+  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '<sweep>'
 FROM work, __alkstore_clock WHERE condition = 'expired'
 GROUP BY base HAVING min(since) < now - 60
 UNION ALL
