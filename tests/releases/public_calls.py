@@ -177,6 +177,14 @@ def queue_limits(store: alkstore.Store) -> None:
     assert queue.set_limit()
 
 
+def debouncing(store: alkstore.Store) -> None:
+    queue = store.queue("debounced")
+    job_id = queue.debounce("key", 1, delay_s=60)
+    assert job_id is not None
+    assert queue.debounce("key", 2, delay_s=60) is None
+    assert queue.cancel(job_id)
+
+
 def history_and_pending_jobs(store: alkstore.Store) -> None:
     queue = store.queue("recorded")
     assert queue.set_history(60)
@@ -300,5 +308,7 @@ if __name__ == "__main__":
             cancelled_batches(store)
             shared_limits_and_erasure(store)
             status(store)
+        if version >= [0, 18]:
+            debouncing(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)
