@@ -9,8 +9,8 @@ import pytest
 
 from tests.lint.claim_conditions import ALONE, CLAIMED_ALONE, HAS_KEY, NEGATED, check
 
-QUEUE = Path(__file__).resolve().parents[3] / "sql/postgres/queue"
-FILES = {file.name: file.read_text(encoding="utf-8") for file in sorted(QUEUE.glob("*.sql"))}
+CLAIM = Path(__file__).resolve().parents[3] / "sql/postgres/claim"
+FILES = {file.name: file.read_text(encoding="utf-8") for file in sorted(CLAIM.glob("*.sql"))}
 
 
 def test_the_copies_agree() -> None:
@@ -22,7 +22,7 @@ def test_the_copies_agree() -> None:
     [
         (NEGATED, r" OR j\.gated OR", " OR", 3),
         (ALONE, r"\+ j\.released = 1(?! \$\$)", "= 1", 6),  # all but the body of _alone
-        (CLAIMED_ALONE, r"j\.lapsed AND j\.attempts -", "j.lapsed AND j.attempts +", 2),
+        (CLAIMED_ALONE, r"j\.lapsed AND j\.attempts -", "j.lapsed AND j.attempts +", 3),
         (HAS_KEY, r" OR j\.serial_key IS NOT NULL AS has_key", " AS has_key", 2),
     ],
 )
