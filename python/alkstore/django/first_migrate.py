@@ -16,6 +16,7 @@ from functools import cache, wraps
 from importlib.util import find_spec
 from inspect import getsource
 from itertools import islice
+from pathlib import Path
 from typing import Any
 from weakref import WeakSet
 
@@ -122,7 +123,7 @@ def _may_connect_to_alkstore(migration: Any) -> bool:
             imported += [each.name for each in node.names]
         elif isinstance(node, ast.ImportFrom):
             imported.append(migration.__module__ if node.level else node.module or "")
-    return not all(_is_library(name.partition(".")[0]) for name in imported)
+    return not all(_is_unrelated(name.partition(".")[0]) for name in imported)
 
 
 def _runs_python(operations: Any) -> bool:
@@ -132,8 +133,9 @@ def _runs_python(operations: Any) -> bool:
     )
 
 
-def _is_library(package: str) -> bool:
-    """False for the project's own code, which may open connections to its database."""
+@cache
+def _is_unrelated(package: str) -> bool:
+    """False for the project's own code, and for an installed package that mentions alkstore."""
     if package == "django" or package in sys.stdlib_module_names:
         return True
     try:
@@ -143,7 +145,17 @@ def _is_library(package: str) -> bool:
     if spec is None:  # an optional import
         return True
     paths = spec.submodule_search_locations or [spec.origin or ""]
-    return all("site-packages" in path or "dist-packages" in path for path in paths)
+    if not all("site-packages" in path or "dist-packages" in path for path in paths):
+        return False
+    files = (
+        file
+        for path in map(Path, paths)
+        for file in (path.rglob("*.py") if path.is_dir() else [path])
+    )
+    try:
+        return not any(b"alkstore" in file.read_bytes() for file in files)
+    except OSError:  # for example, the package is in a ZIP archive
+        return False
 
 
 def _watch_other_thread(connection: Any, **_: Any) -> None:

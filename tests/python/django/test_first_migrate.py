@@ -22,7 +22,7 @@ DATABASES = {
 }
 TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 """
-# The migrations import these from a library, so that their own files do not mention alkstore.
+# The migrations import these through a second library, so that only the watcher can detect them.
 TOOLS = """
 import asyncio, os, sqlite3
 from contextlib import suppress
@@ -81,7 +81,8 @@ def project(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
         Path(f"shop/{name}.py").touch()
     Path("settings.py").write_text(SETTINGS)
     Path("site-packages").mkdir()
-    Path("site-packages/shop_tools.py").write_text(TOOLS)
+    Path("site-packages/base_tools.py").write_text(TOOLS)
+    Path("site-packages/shop_tools.py").write_text("from base_tools import *")
     Path("shop/migrations/0001_first.py").write_text(FIRST)
 
 
@@ -198,6 +199,16 @@ def test_a_helper_can_enqueue_on_its_own_connection(body: str, operations: str) 
         Path(f"shop/{name}.py").write_text(SEED)
     add_migration(body, operations=operations)
     run("call_command('migrate', 'shop')")
+    assert jobs() == 1
+
+
+@pytest.mark.parametrize("module", ["seeds", "seeds.jobs"])
+def test_an_installed_package_can_enqueue_on_its_own_connection(module: str) -> None:
+    file = Path("site-packages", *module.split(".")).with_suffix(".py")
+    file.parent.mkdir(exist_ok=True)
+    file.write_text(f"import alkstore\n{SEED}")
+    add_migration(f"from {module} import seed; seed()")
+    run()
     assert jobs() == 1
 
 
