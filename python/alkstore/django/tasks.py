@@ -9,10 +9,11 @@ from typing import Any, ParamSpec, Protocol, Self, TypeVar, overload
 
 import django
 from asgiref.sync import sync_to_async
+from django.apps import apps
 from django.core.exceptions import ImproperlyConfigured
 
 from ..calls.arguments import Duration
-from ..consume.notices import takes_notices
+from ..consume.notices import takes_notices, task_queue_tests
 from ..job import JobHandle
 from ..taskcore.declarations import check_keep_result, check_periodic_call, exception_classes
 from ..taskcore.deploy.settings import QueueSettings
@@ -276,6 +277,13 @@ def run(job: JobHandle[Any]) -> None:
     The worker's `timeout_s` applies instead of the task's, and async tasks are not interrupted.
     """
     _direct_router()(job).handler(job)
+
+
+def _is_task_queue(queue: str) -> bool:
+    return apps.ready and any(queue in backend.queues for backend in backends())
+
+
+task_queue_tests.append(_is_task_queue)
 
 
 @cache

@@ -448,6 +448,19 @@ class DjangoApi(TestCase):
         assert [queue.get_job(each).retry_error[:12] for each in unknown] == ["unknown task"] * 5
         assert sent() == []
 
+    def test_a_wrapper_around_run_gets_the_notices_of_its_queue(self):
+        queue, notices, seen = store.queue("default"), "default/tenant=__alkstore_notices", []
+        queue.set_dead_notice(notices)
+        self.addCleanup(queue.set_dead_notice, None)
+        queue.enqueue(7)
+
+        def wrapper(job):
+            seen.append(job.queue)
+            run(job)
+
+        drain(store, {"default": wrapper})
+        assert seen == ["default", notices]
+
     def test_a_job_with_a_new_argument_waits_for_another_version(self):
         queue = store.queue("emails")
         queue.enqueue({"task": tell.module_path, "args": [1], "kwargs": {"language": "de"}})
