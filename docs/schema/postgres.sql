@@ -5225,7 +5225,6 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: expires_s requires a smaller max_delay_s'
       USING ERRCODE = 'AK003', HINT = 'Otherwise, debouncing could postpone the job until it expires.';
   END IF;
-  delay_s := least(delay_s, max_delay_s);
 
   -- After replace_job has found no job, another producer can add one. Stopping at the duplicate would lose this payload.
   FOR round IN 1..100 LOOP
@@ -5233,8 +5232,8 @@ BEGIN
       RETURN NULL;
     END IF;
     job_id := alkstore._enqueue_keyed(
-      queue, alkstore._check_payload(payload), delay_s, NULL, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
-      dead_letter_retention_s, unique_key, serial_key);
+      queue, alkstore._check_payload(payload), least(delay_s, max_delay_s), NULL, priority, expires_s, max_attempts, visibility_timeout_s,
+      backoff_base_s, dead_letter_retention_s, unique_key, serial_key);
     IF job_id IS NOT NULL THEN
       RETURN job_id;
     END IF;

@@ -4466,7 +4466,7 @@ WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 360
 UNION ALL
 SELECT
   'warning', 'unswept', base, NULL,
-  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '%sweep'
+  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '<sweep>'
 FROM work, __alkstore_clock WHERE condition = 'expired'
 GROUP BY base HAVING min(since) < now - 60
 UNION ALL
@@ -4524,7 +4524,7 @@ FROM dead WHERE NOT is_over GROUP BY queue
 UNION ALL
 SELECT
   'notice', 'unpruned', queue, NULL,
-  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '%sweep'
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '<sweep>'
 FROM dead WHERE is_over GROUP BY queue;
 
 CREATE VIEW __alkstore_doctor_history(severity, finding, subject, since, detail, remedy) AS
@@ -4548,7 +4548,7 @@ kept(queue) AS (
 )
 SELECT
   'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
-  '%sweep  -- then sweep the queue regularly'
+  '<sweep>  -- then sweep the queue regularly'
 FROM (
   SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
   FROM (
@@ -4677,7 +4677,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
 marked AS MATERIALIZED (
   SELECT
     severity, finding, subject, since, detail,
-    replace(remedy, '%sweep', 'INSERT INTO alkstore_sweep_expired'
+    replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
       || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
     iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
       instr(subject, '/tenant='), 0) AS tenant_at

@@ -1,6 +1,6 @@
 -- debounce, and serial keys with the prefix debounce=
 BEGIN;
-SELECT plan(19);
+SELECT plan(20);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -206,6 +206,13 @@ SELECT pg_temp.expect_effect($$ alkstore.debounce('__alkstore_q', unique_key => 
 SELECT pg_temp.expect_effect($$ alkstore.debounce('q', unique_key => 'u', payload => '{', delay_s => 1) $$, 'AK002, untouched');
 SELECT pg_temp.expect($$ SELECT payload, serial_key FROM alkstore.jobs ORDER BY job_id $$, '1|debounce=x');
 SELECT pg_temp.verdict('[debounce] invalid arguments are rejected even if a job is waiting');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.debounce('q', 'u', '1', 1, 0);
+SELECT pg_temp.advance(-5);
+SELECT alkstore.debounce('q', 'u', '2', 1, 0);
+SELECT pg_temp.expect($$ SELECT payload, condition FROM alkstore.jobs $$, '2|delayed');
+SELECT pg_temp.verdict('[debounce] the maximum delay counts from the enqueue after the clock goes back');
 
 SELECT * FROM finish();
 ROLLBACK;

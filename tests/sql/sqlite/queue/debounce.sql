@@ -315,3 +315,10 @@ INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s) VALUES ('q', 
 --! AK002 invalid_payload
 SELECT payload, serial_key FROM alkstore_jobs ORDER BY job_id;
 --> 1|debounce=x
+
+-- [debounce] the maximum delay counts from the enqueue after the clock goes back
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s) VALUES ('q', 'u', '1', 1, 0);
+UPDATE test_clock SET now = now - 5;
+INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s) VALUES ('q', 'u', '2', 1, 0);
+SELECT payload, condition FROM alkstore_jobs;
+--> 2|delayed
