@@ -123,8 +123,9 @@ class QueueBase(Generic[Tx]):
             run_at: The earliest time at which the job can be claimed, as a timezone-aware datetime.
                 The default is now.
             priority: Jobs with higher values are claimed first. The default is 0.
-            expires_s: Seconds from now (not from `run_at`) after which the job is no longer
-                claimed. By default the job never expires.
+            expires_s: Seconds from now (not from `run_at`) within which the job must finish. After
+                that it is not claimed, and a sweep moves it to the dead-letter queue even if it is
+                running. By default the job never expires.
             max_attempts: How many attempts the job gets. The default is the value passed to
                 `Store.queue()`, or else 3.
             serial_key: An ordering key. Jobs with the same key run one at a time, in the order of

@@ -246,9 +246,10 @@ def payload_text(payload: Any) -> str:
     """
     if isinstance(payload, RawJson):
         if not isinstance(payload.text, str) or not is_storable(payload.text):
+            found = "" if isinstance(payload.text, str) else f", not {type(payload.text).__name__}"
             raise InvalidPayload(
                 "invalid_payload: RawJson takes a string without NUL characters or unpaired "
-                f"surrogates, not {short_repr(payload.text)}"
+                f"surrogates{found}"
             )
         return payload.text
     try:
@@ -262,7 +263,7 @@ def payload_text(payload: Any) -> str:
         raise InvalidPayload(
             f"invalid_payload: the payload cannot be encoded as JSON: {error}. "
             "Use only dicts, lists, strings, finite numbers, booleans and None."
-        ) from error
+        ) from None  # since Python 3.14, the error's notes quote the keys of dicts
 
 
 def with_syntax_errors(call: Call[T], payload: Any) -> Call[T]:

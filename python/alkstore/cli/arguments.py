@@ -51,7 +51,7 @@ _JOB_OPTIONS: dict[str, tuple[Callable[[str], Any], str, str]] = {
     "expires_s": (
         duration,
         "DURATION",
-        "expire the job this long after it is enqueued (default: never)",
+        "expire the job, even while it runs, this long after it is enqueued (default: never)",
     ),
     "max_attempts": (int, "N", "attempts before the job is dead (default: 3)"),
     "start_at": (timestamp, "TIME", "time of the first run; a past time aligns the runs to it"),

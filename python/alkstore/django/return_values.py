@@ -10,11 +10,12 @@ from time import monotonic
 from typing import Any, cast
 from weakref import WeakKeyDictionary
 
-from ..calls.arguments import payload_text
+from django.utils.functional import Promise
+
+from ..calls.json_form import json_form, no_json_form, result_text
 from ..calls.reserved import TASK_KEY
 from ..job import JobHandle
 from ..taskcore.execution.results import AttemptResult
-from .framework import normalize_json
 from .history import covers, declares_history, stored_history
 from .job_store import JoiningStore
 
@@ -26,9 +27,13 @@ _history: WeakKeyDictionary[Any, tuple[float, frozenset[str]]] = WeakKeyDictiona
 _warned: set[str] = set()  # the tasks that have returned a value that cannot be stored
 
 
+def _lazy_text(value: Any) -> Any:
+    return str(value) if isinstance(value, Promise) else no_json_form(value)
+
+
 class _JsonCodec:
     def encode(self, value: Any) -> Any:
-        return normalize_json(value)
+        return json_form(value, _lazy_text)
 
     def restore(self, encoded: Any) -> Any:
         return encoded
@@ -64,7 +69,7 @@ class ReturnValue(AttemptResult):
         self._value = None  # the job may wait a long time for its ack
 
     def _encode_explicit(self, value: Any) -> Any:
-        encoded = payload_text(value), None
+        encoded = result_text(value, _lazy_text), None
         self._keep = False
         return encoded
 

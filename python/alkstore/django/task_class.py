@@ -151,7 +151,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
             unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
             serial_key: Run the tasks that have this key one at a time, in order.
             max_attempts: How many attempts the job gets.
-            expires_s: The time from now after which the job is no longer started.
+            expires_s: The time from now within which the job must finish. After that it is not
+                started, and a sweep moves it to the dead-letter queue even if it is running.
             debounce_s: Run the task this long after the last call with the same `unique_key`, with
                 that call's arguments.
             max_delay_s: With `debounce_s`, the longest time from the first call until it is due.

@@ -25,8 +25,9 @@ _VIEW, _CHANGE = "alkstore.view_dashboard", "alkstore.change_dashboard"
 
 # Created on first use, after the server has forked, because the middleware starts a thread.
 @cache
-def _dashboard(write: bool) -> Any:
-    asgi_app: Any = app(target(), write=write, links=_links())  # a2wsgi has its own ASGI types
+def _dashboard(write: bool, payloads: bool) -> Any:
+    # a2wsgi has its own ASGI types.
+    asgi_app: Any = app(target(), write=write, payloads=payloads, links=_links())
     return ASGIMiddleware(asgi_app)
 
 
@@ -64,7 +65,8 @@ def page(request: HttpRequest, path: str) -> HttpResponse:
         for name, value in headers:
             response[name] = value
 
-    response.content = b"".join(_dashboard(may_change)(_environ(request, path), start_response))
+    dashboard = _dashboard(may_change, _flag("ALKSTORE_DASHBOARD_PAYLOADS", True))
+    response.content = b"".join(dashboard(_environ(request, path), start_response))
     return response
 
 
@@ -74,15 +76,15 @@ def may_view(request: HttpRequest) -> bool:
 
 
 def _may_change(request: HttpRequest) -> bool:
-    return _allows_all_staff() or bool(request.user.has_perm(_CHANGE))
+    return _flag("ALKSTORE_DASHBOARD_ALL_STAFF", False) or bool(request.user.has_perm(_CHANGE))
 
 
-def _allows_all_staff() -> bool:
-    value = getattr(settings, "ALKSTORE_DASHBOARD_ALL_STAFF", False)
+def _flag(name: str, default: bool) -> bool:
+    value = getattr(settings, name, default)
     # The string "False", as read from an environment variable, must not grant access.
     if not isinstance(value, bool):
         raise ImproperlyConfigured(
-            f"ALKSTORE_DASHBOARD_ALL_STAFF is {value!r}, which is not a boolean: use True or False"
+            f"{name} is {value!r}, which is not a boolean: use True or False"
         )
     return value
 

@@ -5,8 +5,9 @@ from __future__ import annotations
 import dataclasses
 import inspect
 import json
+from base64 import urlsafe_b64encode
 from collections import deque
-from collections.abc import Callable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Collection, Iterator, Mapping, Sequence
 from contextlib import suppress
 from datetime import datetime, time
 from decimal import Decimal
@@ -28,14 +29,15 @@ from pydantic import (
     ValidationError,
 )
 
-from ..calls.arguments import RawJson, is_storable, short_repr
+from ..calls.arguments import RawJson, is_storable
+from ..calls.json_form import json_form, no_json_form
 from ..calls.reserved import ARGS_KEY, KWARGS_KEY
 from ..errors import InvalidPayload
 from ..taskcore.declarations import call_signature
+from .refusals import HIDDEN_KEY, explain, explain_dump, explain_exception
 
 _CONFIG = ConfigDict(ser_json_bytes="base64", val_json_bytes="base64", ser_json_inf_nan="strings")
 _RETURN = "return"  # no parameter can have this name
-_MAX_REPORTED_ERRORS = 5
 # These bound the memory for a task with `*args` or `**kwargs`, which has any number of bindings.
 _MAX_CACHED_BINDINGS = 32
 _MAX_CACHED_ARGUMENTS = 64
@@ -149,7 +151,7 @@ class Parameters:
                 if not is_plain(values[key], codec.scalar_types):
                     values[key] = convert(codec, path, values[key])
         except InvalidPayload as error:
-            raise self._invalid(error) from error.__cause__
+            raise self._invalid(error) from None
         return args, kwargs
 
     def _bind(self, positionals: int, *keywords: str) -> list[tuple[int | str, str, _Codec]]:
@@ -159,7 +161,7 @@ class Parameters:
             # Binding the positions and keywords, not the values, shows where each one belongs.
             bound = self.signature.bind(*range(positionals), **{key: key for key in keywords})
             return [
-                (key, name if isinstance(key, int) else key, self._codec(name))
+                (key, f"{name}.{HIDDEN_KEY}" if isinstance(keys, dict) else name, self._codec(name))
                 for name, keys in bound.arguments.items()
                 for key in (keys if isinstance(keys, tuple | dict) else [keys])
             ]
@@ -184,16 +186,37 @@ class ReturnValue:
         return self._parameters._codec(_RETURN)
 
     def encode(self, value: Any) -> Any:
+        """Return the JSON form of a value, even if a reader will not get the same value back."""
         codec = self.resolve()
-        try:
-            return value if is_plain(value, codec.scalar_types) else codec.encode("result", value)
-        except InvalidPayload as error:
-            raise InvalidPayload(str(error).replace("the task would", "a reader would")) from None
+        if is_plain(value, codec.scalar_types):
+            return value
+        with suppress(Exception):  # a model's validators can raise anything
+            return codec.encode("result", value)
+        form = json_form(value, _pydantic_form, lambda data: urlsafe_b64encode(data).decode())
+        with suppress(Exception):
+            if codec.restore("result", form) == form:  # the annotation adds nothing, as with `dict`
+                return form
+        with suppress(Exception):
+            return codec.encode_inexact(value)
+        return form
 
     def restore(self, encoded: Any) -> Any:
         if isinstance(encoded, RawJson):
             raise InvalidPayload("Python cannot decode its JSON")
-        return self.resolve().restore("result", encoded)
+        codec = self.resolve()
+        try:
+            return codec.restore("result", encoded)
+        except InvalidPayload:
+            raise
+        except Exception as error:
+            raise InvalidPayload(explain_exception(error)) from None
+
+
+def _pydantic_form(value: Any) -> Any:
+    """Convert a type that only pydantic knows, such as a URL."""
+    with suppress(ValueError):
+        return TypeAdapter(Any).dump_python(value, mode="json")
+    return no_json_form(value)
 
 
 class _Codec:
@@ -219,7 +242,7 @@ class _Codec:
         try:
             [value] = self._adapter.validate_python((value,), strict=True, by_name=True)
         except ValidationError as error:
-            raise InvalidPayload(_explain(path, error)) from None
+            raise InvalidPayload(explain(path, value, error, self._names)) from None
         try:
             return self._encode(path, value, by_alias=True)
         except InvalidPayload:  # a model may write one alias and read another
@@ -236,14 +259,27 @@ class _Codec:
                 [only_set], _ = _decode_dump(dump(exclude_unset=True).decode())
                 _drop_unset_nulls(encoded, only_set)
         except (ValueError, TypeError, RuntimeError) as error:
-            raise InvalidPayload(f"{path} cannot be encoded as JSON: {error}") from error
+            raise InvalidPayload(
+                f"{path} cannot be encoded as JSON: {explain_dump(error)}"
+            ) from None
         try:
             restored = self.restore(path, encoded)
         except InvalidPayload as error:
             raise InvalidPayload(f"{path} could not be restored from its JSON: {error}") from None
-        if problem := difference(value, restored):
+        if problem := difference(value, restored, self._names):
             raise InvalidPayload(f"{path}{problem}")
         return encoded
+
+    def encode_inexact(self, value: Any) -> Any:
+        """Return what the annotation writes for a value, such as a base class's fields."""
+        dump = partial(self._adapter.dump_json, (value,), round_trip=True, warnings="error")
+        [by_name], _ = _decode_dump(dump(by_alias=False).decode())
+        [by_alias], _ = _decode_dump(dump(by_alias=True).decode())
+        restored = self.restore("", by_name)
+        with suppress(InvalidPayload):
+            if by_alias != by_name and not difference(restored, self.restore("", by_alias)):
+                return by_alias
+        return by_name
 
     def restore(self, path: str, encoded: Any) -> Any:
         if self._is_whole_float(encoded):
@@ -253,7 +289,7 @@ class _Codec:
             return self._adapter.validate_json(text, by_name=True)[0]
         except ValidationError as error:
             kind = WrongType if _has_only_wrong_types(error) else InvalidPayload
-            raise kind(_explain(path, error)) from None
+            raise kind(explain(path, encoded, error, self._names)) from None
 
     def _is_whole_float(self, value: Any) -> bool:
         """True for an integer in place of a float, if the conversion is exact."""
@@ -266,7 +302,19 @@ class _Codec:
 
     @cached_property
     def has_decimal(self) -> bool:
-        return _has_decimal(self._adapter.core_schema, set())
+        return any(
+            each.get("type") == "decimal" for each in _nodes(self._adapter.core_schema, set())
+        )
+
+    @cached_property
+    def _names(self) -> set[str]:
+        """The names and aliases of all fields. An error may quote these, but no other key."""
+        names: list[object] = []
+        for each in _nodes(self._adapter.core_schema, set()):
+            names += each.get("name"), each.get("validation_alias")
+            if isinstance(fields := each.get("fields"), dict):
+                names += fields
+        return {name for name in names if isinstance(name, str)}
 
 
 def _type_adapter(hint: Any, names: Mapping[str, Any]) -> TypeAdapter[Any]:
@@ -277,14 +325,14 @@ def _type_adapter(hint: Any, names: Mapping[str, Any]) -> TypeAdapter[Any]:
     return adapter
 
 
-def _has_decimal(schema: object, seen: set[int]) -> bool:
-    """True if a core schema contains a decimal schema at any depth."""
-    if not isinstance(schema, dict | list | tuple) or id(schema) in seen:
-        return False
-    seen.add(id(schema))  # a field's default can be any value, even one that contains itself
-    if not isinstance(schema, dict):
-        return any(_has_decimal(each, seen) for each in schema)
-    return schema.get("type") == "decimal" or any(_has_decimal(v, seen) for v in schema.values())
+def _nodes(schema: object, seen: set[int]) -> Iterator[dict[str, Any]]:
+    """Yield the dicts of a core schema, at any depth."""
+    if isinstance(schema, dict | list | tuple) and id(schema) not in seen:
+        seen.add(id(schema))  # a field's default can be any value, even one that contains itself
+        if isinstance(schema, dict):
+            yield schema
+        for each in schema.values() if isinstance(schema, dict) else schema:
+            yield from _nodes(each, seen)
 
 
 def _exact_number(text: str) -> float | Decimal:
@@ -321,14 +369,6 @@ def _has_only_wrong_types(error: ValidationError) -> bool:
     return all(
         each["type"].endswith(("_type", "_parsing")) and each["input"] is not None
         for each in error.errors()
-    )
-
-
-def _explain(path: str, error: ValidationError) -> str:
-    return "; ".join(
-        f"{'.'.join(map(str, (path, *each['loc'][1:])))}: {each['msg']}"
-        + ("" if each["type"] == "missing" else f" (got {short_repr(each['input'])})")
-        for each in error.errors()[:_MAX_REPORTED_ERRORS]
     )
 
 
@@ -369,8 +409,11 @@ def is_plain(value: Any, types: tuple[type, ...]) -> bool:
 # that occurs twice.
 
 
-def difference(original: Any, restored: Any) -> str | None:
-    """Describe the first difference, or return None. The text continues the name of the value."""
+def difference(original: Any, restored: Any, names: Collection[str] = ()) -> str | None:
+    """Describe the first difference, or return None. The text continues the name of the value.
+
+    It quotes no value, and only the keys that are among `names`.
+    """
     kind = type(original)
     is_simple = kind is type(restored) and kind in _SIMPLE_TYPES
     if is_simple and original == restored and (original or kind is not float):
@@ -381,9 +424,8 @@ def difference(original: Any, restored: Any) -> str | None:
             return None
     elif kind is type(restored) and before.keys() == after.keys():
         for key, item in before.items():
-            if problem := difference(item, after[key]):
-                is_item = isinstance(original, (Mapping, *_SEQUENCES))
-                return f"[{key}]{problem}" if is_item else f".{key}{problem}"
+            if problem := difference(item, after[key], names):
+                return _step(original, key, names) + problem
         return None
     if isinstance(original, Secret | SecretStr | SecretBytes):
         return (
@@ -392,10 +434,23 @@ def difference(original: Any, restored: Any) -> str | None:
         )
     if isinstance(original, Iterator):  # pydantic turns every Iterable into one
         return " is an iterator or is annotated as Iterable. Use a list instead"
+    change = type(restored).__name__
+    if kind is type(restored):
+        change = "different keys" if isinstance(original, Mapping) else "a different value"
     return (
-        f" is {_describe(original)}, but the task would receive {_describe(restored)}. "
+        f" has the type {kind.__name__}, but the task would receive {change}. "
         "Annotate it with its exact type, or convert the value"
     )
+
+
+def _step(container: Any, key: Any, names: Collection[str]) -> str:
+    """Name one of the `_parts` of a container."""
+    if isinstance(container, _SEQUENCES):
+        return f"[{key}]"
+    if isinstance(container, Mapping):
+        return f"[{key if key in map(repr, names) else HIDDEN_KEY}]"
+    is_extra = isinstance(container, BaseModel) and key in (container.model_extra or ())
+    return f".{HIDDEN_KEY if is_extra else key}"
 
 
 def _parts(value: Any) -> dict[Any, Any] | None:
@@ -443,7 +498,3 @@ def _is_same_value(original: Any, restored: Any) -> bool:
     if isinstance(restored, float | Decimal):
         return repr(type(restored)(original)) == repr(restored)
     return bool(original == restored)
-
-
-def _describe(value: object) -> str:
-    return f"{short_repr(value)} ({type(value).__name__})"

@@ -139,6 +139,7 @@ class Task(Producer, Generic[P, R, JobId]):
             max_delay_s: With `debounce_s`, the longest time from the first call until the job is
                 due. The default is no limit.
             timeout_s: How long an attempt of this job may run, instead of the task's time limit.
+            expires_s: The time from now within which the job must finish, not only start.
 
         Raises:
             InvalidName: `queue` is not a valid name, or `tenant` is empty or too long.
@@ -221,8 +222,9 @@ class Task(Producer, Generic[P, R, JobId]):
 
         Like every read by ID, it covers all tenants unless `Task.using()` names one.
 
-        With `keep_result`, the result is restored from the return annotation. If the queue has no
-        history, the state of a job that has succeeded or was cancelled is `unknown`.
+        With `keep_result`, the result is restored from the return annotation, and
+        `Status.raw_result` has its JSON. If the queue has no history, the state of a job that has
+        succeeded or was cancelled is `unknown`.
         """
         status = self._store().queue(self.queue).get_status(job_id, tx=self._options.get("tx"))
         return restored(status, self._definition.result)

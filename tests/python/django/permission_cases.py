@@ -152,6 +152,15 @@ def the_setting_admits_all_staff():
     assert message.startswith("ALKSTORE_DASHBOARD_ALL_STAFF is 'False'")
 
 
+def a_setting_hides_payloads():
+    root, viewer = login("discreet", is_superuser=True), login("support", "view_dashboard")
+    with override_settings(ALKSTORE_DASHBOARD_PAYLOADS=False):
+        assert access(root) == (200, ["cancel?"], 303)
+        assert access(viewer) == (200, [], 403)
+        assert "private" not in viewer.get("/jobs/jobs?queue=q").text
+    assert "private" in viewer.get("/jobs/jobs?queue=q").text
+
+
 def proxy_settings_apply():
     browser = login("remote", "change_dashboard")
     headers = {"x-forwarded-host": "public.example", "origin": "http://public.example"}
@@ -215,6 +224,7 @@ if AUTH == "with auth":
         each_user_has_the_access_that_was_granted,
         the_403_page_names_the_permission_and_the_setting,
         the_setting_admits_all_staff,
+        a_setting_hides_payloads,
         proxy_settings_apply,
         request_bodies_reach_the_dashboard,
         actions_work_under_asgi,

@@ -10,7 +10,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from copy import deepcopy
 from dataclasses import fields
-from datetime import timedelta
+from datetime import date, timedelta
 from types import SimpleNamespace
 from unittest import skipUnless
 from unittest.mock import patch
@@ -22,6 +22,7 @@ from django.db import DatabaseError, connection, transaction
 from django.db.transaction import TransactionManagementError
 from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone
+from django.utils.translation import gettext_lazy
 from shop.models import Order
 
 import alkstore
@@ -54,7 +55,7 @@ ERRORS = [
 ]
 CYCLE = []
 CYCLE.append(CYCLE)
-UNSTORABLE = [object(), float("nan"), b"\xff", "x" * 2**20, CYCLE, {(1,): 1}, 10**5000]
+UNSTORABLE = [object(), Order(), b"\xff", "x" * 2**20, CYCLE, {1: 1, "1": 2}, 10**5000]
 
 
 @task
@@ -77,6 +78,12 @@ def secret():
 @task
 def throw(index):
     raise ERRORS[index]
+
+
+@task
+def ordinary(is_explicit):
+    value = {1: (date(2030, 1, 31), {2}), "text": [gettext_lazy("hello"), b"a"]}
+    return current_job().set_result(value) if is_explicit else value
 
 
 @task
@@ -236,6 +243,22 @@ class Results(TestCase):
         result, job, get_job = echo.enqueue(1), claim(), type(queue).get_job
         with patch.object(type(queue), "get_job", lambda *args: (job.ack(), get_job(*args))[1]):
             assert outcome(result) == ("SUCCESSFUL", 1, [])
+
+    def test_the_json_form_of_a_value_is_stored(self):
+        ids = [ordinary.enqueue(is_explicit).id for is_explicit in (False, True)]
+        run_tasks()
+        form = {"1": ["2030-01-31", [2]], "text": ["hello", "a"]}
+        assert [ordinary.get_result(each).return_value for each in ids] == [form, form]
+
+    def test_a_malformed_payload_is_not_quoted(self):
+        payloads = [{"hunter2": 1}, {"task": echo.module_path, "args": "hunter2"}]
+        ids = queue.enqueue_batch(payloads)
+        with self.assertLogs("alkstore") as logs:
+            for _ in ids:
+                self.assertRaises(Fail, run_tasks)
+        errors = [queue.get_job(each).last_error for each in ids]
+        assert "must be a JSON array, not str" in errors[1]
+        assert "hunter2" not in str(errors + logs.output)
 
     def test_a_value_that_cannot_be_stored_does_not_fail_the_task(self):
         results = [unstorable.enqueue(index) for index in range(len(UNSTORABLE))]

@@ -14,6 +14,7 @@ import pytest
 import alkstore
 from alkstore import Retry
 from alkstore.cli import main as cli
+from alkstore.tasks import current_job
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import loaded, read
 from tests.python.helpers.clock import START, Clock
@@ -65,6 +66,26 @@ def test_the_task_fails_or_retries_a_job_as_described(page: ModuleType, target: 
     assert (deleted.state, deleted.last_error) == ("dead", "no such template")
     assert (draft.retry_error, draft.run_at) == ("not published yet", START + timedelta(minutes=5))
     assert published is None
+
+
+def test_the_check_limits_only_the_start_unlike_expires_s(page: ModuleType, target: str) -> None:
+    clock, queue, started = Clock(target), page.app.store.queue("previews"), []
+
+    def transcode(video: str) -> None:
+        started.append(video)
+        current_job().heartbeat(3600)
+        clock.advance(601)
+        queue.sweep_expired()
+
+    page.transcode = transcode
+    slow, late = page.preview.enqueue("slow"), page.preview.enqueue("late")
+    drain(page.app, queues=["previews"])
+    expiring = page.preview.using(expires_s=600).enqueue("expiring")
+    drain(page.app, queues=["previews"])
+    assert started == ["slow", "expiring"]
+    assert queue.get_job(slow) is None
+    assert queue.get_job(late).last_error == "not started within 10 minutes"
+    assert queue.get_job(expiring).last_error == "expired"
 
 
 def test_the_commands_list_and_revive_a_dead_job(

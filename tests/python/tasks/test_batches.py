@@ -126,7 +126,9 @@ def test_bad_children_are_refused_before_anything_is_written(app):
         finish.using(tx=object()).after([part.using(tx=object()).prepare(1)]).enqueue()
     with pytest.raises(InvalidOption, match="app with another database"):
         finish.after([declare(App("other.db")).part.prepare(1)]).enqueue()
-    with pytest.raises(InvalidPayload, match=r"from a prepare\(\) method, but one is 7"):
+    with pytest.raises(
+        InvalidPayload, match=r"from a prepare\(\) method, but one has the type int"
+    ):
         finish.after([7])
     with pytest.raises(TypeError, match="put a single one in a list"):
         finish.after(part.prepare(1))

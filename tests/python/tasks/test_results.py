@@ -66,7 +66,7 @@ def test_a_result_is_restored_from_the_annotation(engine_app, function):
 
 def test_an_unusable_result_is_reported_and_the_job_succeeds(engine_app, caplog):
     largest = "é" * (MAX_RESULT_BYTES // 2 - 1)
-    values = [largest, largest + "x", object(), float("nan"), "\0", False]
+    values = [largest, largest + "x", object(), iter([1]), "\0", False]
     task = keeping(engine_app, lambda n: values[n])
     for n, error in enumerate([None, "too large", "be encoded", "be encoded", None, None]):
         status = run(engine_app, task, n)

@@ -112,14 +112,14 @@ def test_ordinary_arguments_bypass_pydantic():
     [
         (0.0, -0.0, ""),
         (True, 1, ""),
-        ([1, {"a": (0.0,)}], [1, {"a": (-0.0,)}], "[1]['a'][0]"),
+        ([1, {"a": (0.0,)}], [1, {"a": (-0.0,)}], "[1][*][0]"),
         ([Item(price=1)], [Item(price="1.0")], "[0].price"),
     ],
 )
 def test_equal_values_can_still_differ(original, restored, path):
     assert original == restored
     assert difference(original, original) is None
-    assert difference(original, restored).startswith(f"{path} is ")
+    assert difference(original, restored).startswith(f"{path} has the type ")
 
 
 def test_each_call_is_bound_by_its_own_positions_and_keywords():

@@ -13,7 +13,7 @@ from functools import partial
 from typing import Any, Generic, ParamSpec
 
 from ...calls import Call, Execute, Operation, run_script
-from ...calls.arguments import payload_text, short_repr, whole_seconds_or_none
+from ...calls.arguments import payload_text, whole_seconds_or_none
 from ...calls.atomic import READ_COMMITTED, atomically
 from ...calls.bulk import check_calls, enqueue_tree
 from ...calls.methods import execute_in_tx
@@ -196,7 +196,7 @@ def _checked_calls(
         if not isinstance(call, PreparedCall):
             raise InvalidPayload(
                 "invalid_payload: each item of a batch must come from a prepare() method, but one "
-                f"is {short_repr(call)}"
+                f"has the type {type(call).__name__}"
             )
         jobs += 1 + call._size[0]
         size += len(payload_text(call._payload)) + call._size[1]

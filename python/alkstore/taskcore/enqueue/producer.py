@@ -33,7 +33,6 @@ from ...calls.arguments import (
     payload_text,
     public_name,
     seconds,
-    short_repr,
     split_tenant,
 )
 from ...calls.bulk import check_calls, enqueue_each
@@ -283,9 +282,12 @@ class Producer:
         payloads, changes, size, tx = [], [], 0, self._options.get("tx")
         for count, call in enumerate(calls, 1):
             if not isinstance(call, PreparedCall) or call._payload[TASK_KEY] != self.name:
+                found = f"has the type {type(call).__name__}"
+                if isinstance(call, PreparedCall):
+                    found = f"is a call of {call._payload[TASK_KEY]!r}"
                 raise InvalidPayload(
                     "invalid_payload: each item of a batch must come from the prepare() method of "
-                    f"task {self.name!r}, but one is {short_repr(call)}"
+                    f"task {self.name!r}, but one {found}"
                 )
             check_calls(count, size := size + len(payload_text(call._payload)))
             if call._children:
