@@ -59,6 +59,8 @@ def _own_members(cls: type) -> list[Member]:
     for function in node.body:
         if not isinstance(function, ast.FunctionDef | ast.AsyncFunctionDef):
             continue
+        if function.name not in vars(cls):  # it belongs to a subclass with the same name
+            continue
         name, value = function.name, vars(cls)[function.name]
         if name == "__init__":
             statements = [each for each in ast.walk(function) if isinstance(each, ast.stmt)]

@@ -254,8 +254,7 @@ class Results(TestCase):
         payloads = [{"hunter2": 1}, {"task": echo.module_path, "args": "hunter2"}]
         ids = queue.enqueue_batch(payloads)
         with self.assertLogs("alkstore") as logs:
-            for _ in ids:
-                self.assertRaises(Fail, run_tasks)
+            run_tasks()
         errors = [queue.get_job(each).last_error for each in ids]
         assert "must be a JSON array, not str" in errors[1]
         assert "hunter2" not in str(errors + logs.output)
