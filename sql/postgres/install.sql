@@ -111,6 +111,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/settle_batch.sql
 \ir queue/cancel.sql
 \ir batches/cancel_batch.sql
+\ir batches/child_results.sql
 \ir queue/reschedule.sql
 \ir queue/replace_job.sql
 \ir queue/debounce.sql

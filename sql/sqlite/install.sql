@@ -93,6 +93,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
 .read sql/sqlite/batches/cancel_batch.sql
+.read sql/sqlite/batches/child_results.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
 .read sql/sqlite/queue/debounce.sql
@@ -174,6 +175,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/upgrades/0.3.0.sql
 .read sql/sqlite/upgrades/0.13.0.sql
 .read sql/sqlite/upgrades/0.14.0.sql
+.read sql/sqlite/upgrades/0.18.0.sql
 
 -- Repairs, the version number and the final check
 .read sql/sqlite/core/repair.sql

@@ -8,13 +8,15 @@ from tests.model.admin_steps import AdminSteps
 from tests.model.claim_steps import ClaimSteps
 from tests.model.machine_base import OUTBOX_QUEUE
 
+PARENT_QUEUE = ', "parent_queue": "a/tenant=x"'  # An erasure removes this from a payload.
+
 
 class ChildSteps(AdminSteps, ClaimSteps):
     def enqueue_parent(self, rng: Random) -> None:
         """Enqueue a job that can be given children."""
         if self.is_full():
             return
-        queue, text = self.choose_queue(rng, "aaB"), f'{{"n": {len(self.ids)}}}'
+        queue, text = self.choose_queue(rng, "aaB"), f'{{"task":{len(self.ids)}{PARENT_QUEUE}}}'
         options = {
             "run_at": None,
             "priority": rng.choice((None, None, 2)),

@@ -480,8 +480,8 @@ CHILDREN = {
         ("INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);", ""),
     ),
     "a revived parent still counts as started": (
-        ("SET earlier_attempts = attempts,", "SET"),
-        ("NULL, revived_attempts = (", "NULL, revived_attempts = 0 * ("),
+        ("j.attempts > j.released THEN 'started'", "j.attempts > 0 THEN 'started'"),
+        ("j.attempts > j.released, 'started'", "j.attempts > 0, 'started'"),
     ),
     "a marked parent accepts children": (
         ("IF batch.marked_at IS NOT NULL AND batch.queue = queue", "IF false"),
@@ -564,7 +564,7 @@ STATUS = {
     ),
     "an ack publishes the result of an earlier attempt": (
         (" AND last.attempt = last.result_attempt", ""),
-        ("OR result_attempt <> (", "OR result_attempt > ("),
+        ("OR result_attempt <> attempts", "OR result_attempt > attempts"),
     ),
     "a cancelled pending job is unknown": (
         ("(j.claim_expires_at >= moment) IS NOT TRUE", "false"),

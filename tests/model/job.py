@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from dataclasses import dataclass
+from dataclasses import dataclass, field
 from typing import NamedTuple
 
 CONDITIONS = ("ready", "delayed", "processing", "lapsed", "expired", "dead", "waiting")
@@ -59,9 +59,9 @@ class Job:
     is_notice: bool = False
     immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
     blocked: bool = False  # Waits for its children, or for another job of its serial_key.
-    started: bool = False  # Was claimed since it was enqueued or last revived.
     is_parent: bool = False  # Was ever given a child.
     acked_children: int = 0
+    lost_results: dict[int, str] = field(default_factory=dict)  # The children's queues, by ID.
     cancelling: bool = False  # Was marked by cancel_batch.
     has_reported: bool = False  # Has called set_progress or set_result.
     progress: str | None = None
@@ -77,6 +77,10 @@ class Job:
     def claim(self) -> tuple[str, int, int]:
         """The (queue, job ID, attempt) that identifies the latest claim."""
         return self.queue, self.id, self.attempts
+
+    @property
+    def started(self) -> bool:
+        return self.attempts_used > 0
 
     @property
     def waits_for_children(self) -> bool:

@@ -15,7 +15,7 @@ from tests.model.history import NOTICE, Record, notice_payload
 from tests.model.job import CONDITIONS, Batch, Child, Job
 from tests.model.limits import Limit
 from tests.model.requests import Requests
-from tests.model.status import ENDED_STATES, Status
+from tests.model.status import ENDED_STATES, LOST, Status
 from tests.model.streams import Streams
 from tests.model.tenants import (
     MARK,
@@ -351,7 +351,6 @@ class Model(Streams):
             job.worker_id = worker_id
             job.claimed_at = self.now
             job.attempts += 1
-            job.started = True
             job.claim_expires_at = self.now + job.visibility_timeout_s
             for limit in self.charged_limits(job.queue):
                 limit.spend(self.now)
@@ -494,6 +493,7 @@ class Model(Streams):
         job.immediate = not delay_s
         if delay_s:
             job.run_at = self.now + delay_s
+        self.update_parent(job)
 
     def fail(self, queue: str, id: int, attempt: int | None, error: str | None) -> bool:
         job = self.held(queue, id, attempt)
@@ -574,7 +574,28 @@ class Model(Streams):
         return len(expired), len(old) + records
 
     def prune(self, records: dict[Any, int], queue: str) -> int:
-        return delete_keys(records, lambda r: covers(queue, r.queue) and records[r] < self.now)
+        due = {r for r in records if covers(queue, r.queue) and records[r] < self.now}
+        for record in filter(self.is_awaited, due):
+            records[record] = self.now + min(self.now - record.ended_at, 86400)
+        self.delete_records(records, lambda r: r in due and records[r] < self.now)
+        return len(due)
+
+    def is_awaited(self, record: Any) -> bool:
+        """Return True for the result and the last attempt of a child whose parent can still run."""
+        is_last = isinstance(record, Status) or getattr(record, "outcome", None) == "done"
+        parent = self.result_parent(record.job_id)
+        if not is_last or parent is None:
+            return False
+        return not self.prunable(parent) and record.job_id not in parent.lost_results
+
+    def result_parent(self, id: int) -> Job | None:
+        return (self.live | self.dead).get(self.result_parents.get(id, 0))
+
+    def delete_records(self, records: dict[Any, int], matches: Callable[[Any], bool]) -> int:
+        for record in filter(matches, records):
+            if isinstance(record, Status) and (parent := self.result_parent(record.job_id)):
+                parent.lost_results[record.job_id] = record.queue
+        return delete_keys(records, matches)
 
     def prunable(self, job: Job) -> bool:
         return job.pruned_after is not None and job.pruned_after < self.now
@@ -591,7 +612,7 @@ class Model(Streams):
         job.run_at, job.immediate, job.has_lapsed = self.now, True, False
         job.retry_error, job.last_error = job.last_error, None
         job.expires_at = job.unique_key = job.died_at = None
-        job.started = job.cancelling = False
+        job.cancelling = False
         self.add_live(job)
         self.update_parent(job)
         if parent := self.parent_of(id):
@@ -662,6 +683,9 @@ class Model(Streams):
             self.status_records[status] = self.now + keep_s
             if job.id in self.children and (status.result, status.result_error) != (None, None):
                 self.result_parents[job.id] = self.children[job.id].parent_id
+        elif outcome == "done" and job.staged[1:] != (None, None) and job.id in self.children:
+            self.result_parents[job.id] = parent_id = self.children[job.id].parent_id
+            (self.live | self.dead)[parent_id].lost_results[job.id] = job.queue
 
     def statuses(self) -> list[tuple[Any, ...]]:
         """Return the row of get_status for each job that is not unknown."""
@@ -677,7 +701,10 @@ class Model(Streams):
         if not any(batch[:2] == (id, queue) for batch in self.batches()):
             return []
         rows = [row for row in self.status_records if self.result_parents.get(row.job_id) == id]
-        return sorted((row.job_id, row.queue, row.result, row.result_error) for row in rows)
+        results = [(row.job_id, row.queue, row.result, row.result_error) for row in rows]
+        if parent := self.get_job(queue, id):
+            results += [(*child, None, LOST) for child in parent.lost_results.items()]
+        return sorted(results)
 
     # -- Pausing
 
@@ -806,6 +833,10 @@ class Model(Streams):
         def owns(queue: str) -> bool:
             return tenant_of(queue) == tenant
 
+        def without_parent(payload: str) -> str:
+            rest, found, _ = payload.rpartition(', "parent_queue": ')
+            return rest + "}" if found and owns(json.loads(payload)["parent_queue"]) else payload
+
         def is_erased(row: Job | Record) -> bool:
             is_notice = row.payload and NOTICE.match(row.payload)
             return owns(row.queue) or bool(
@@ -824,7 +855,14 @@ class Model(Streams):
             if owns(child.queue):
                 child.queue = base_queue(child.queue)
         for table in self.record_tables:
-            deleted += delete_keys(table, lambda row: owns(row.queue) or row.job_id in ids)
+            deleted += self.delete_records(table, lambda row: owns(row.queue) or row.job_id in ids)
+        for job in (self.live | self.dead).values():
+            job.lost_results |= {id: base_queue(q) for id, q in job.lost_results.items() if owns(q)}
+            job.payload = without_parent(job.payload)
+        self.history = {
+            record._replace(payload=record.payload and without_parent(record.payload)): until
+            for record, until in self.history.items()
+        }
         deleted += delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
         counted = [*self.own_limits(), *self.paused, *(row[0] for row in self.queue_settings())]
         for settings in (self.limits, self.history_s, self.notice_queues):
@@ -841,7 +879,7 @@ class Model(Streams):
             is_old = older_than_s == 0 or record.ended_at <= self.now - older_than_s
             return is_old and covers(queue, record.queue)
 
-        return sum(delete_keys(table, is_purged) for table in self.record_tables)
+        return sum(self.delete_records(table, is_purged) for table in self.record_tables)
 
     # -- Tenants
 

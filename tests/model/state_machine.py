@@ -95,6 +95,7 @@ STATUS_WEIGHTS = {
     "get_child_results": 5, "enqueue": 10, "enqueue_parent": 5, "add_children": 8, "claim": 3,
     "ack": 3, "ack_batch": 2, "settle_batch": 3, "retry": 3, "fail": 2, "revive": 3, "discard": 1,
     "cancel": 3, "cancel_claimed": 3, "cancel_batch": 1, "purge_history": 1, "jump_to_deadline": 6,
+    "sweep_expired": 3,
 }  # fmt: skip
 STREAM_WEIGHTS = {
     "publish": 6, "subscribe": 3, "unsubscribe": 1, "read_stream": 6, "save_offset": 6,

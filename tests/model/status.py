@@ -8,6 +8,7 @@ from tests.model.history import Record
 from tests.model.job import Job
 
 ENDED_STATES = {"done": "succeeded", "cancelled": "cancelled"}  # By the outcome of an attempt.
+LOST = "the result is missing: its history was deleted or turned off"
 
 
 class Status(NamedTuple):

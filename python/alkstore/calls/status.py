@@ -88,7 +88,7 @@ class ChildResult(NamedTuple):
     result: Any
     """The child's result."""
     result_error: str | None
-    """Why the child has no result, or None."""
+    """Why the child has no result, for example because its history was purged, or None."""
 
 
 class Counts(NamedTuple):

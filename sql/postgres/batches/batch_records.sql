@@ -5,13 +5,13 @@
 --   therefore does not wait for that row. For a dead parent, only _batch is locked, because revive skips a locked dead job.
 --   Adding or reviving a child takes FOR KEY SHARE, cancel_batch FOR NO KEY UPDATE, and starting or deleting the parent FOR UPDATE.
 --
--- An ack counts nothing. The children that succeeded are those that were added and no longer have a row in _child.
+-- An ack counts nothing. The children that succeeded are those that were added and have no row in child_jobs.
 
--- One row for each live or dead parent.
+-- One row for each live or dead parent. A parent has started if it has used an attempt: attempts > released in _job.
 CREATE TABLE IF NOT EXISTS alkstore._batch (
   job_id           bigint PRIMARY KEY,
   created_at       timestamptz NOT NULL,
-  earlier_attempts bigint NOT NULL,  -- the parent's attempts when it was last revived; it has started if it has more
+  earlier_attempts bigint NOT NULL,  -- unused since 0.18.0
   added            bigint NOT NULL,  -- children that are not counted in _batch_tally
   purged_dead      bigint NOT NULL DEFAULT 0,  -- children whose rows cancel_batch has deleted ahead of the parent
   purged_cancelled bigint NOT NULL DEFAULT 0,

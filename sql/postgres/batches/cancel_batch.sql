@@ -98,6 +98,7 @@ AS $$
 DECLARE
   children bigint;
   dead bigint;
+  cancelled bigint;
   tallies bigint;
   tallied bigint;
 BEGIN
@@ -107,7 +108,8 @@ BEGIN
       SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent ORDER BY l.outcome, -l.job_id LIMIT n FOR UPDATE SKIP LOCKED))
     RETURNING c.outcome
   )
-  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead') INTO children, dead FROM purged p;
+  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead'), count(*) FILTER (WHERE p.outcome NOT IN ('dead', 'lost'))
+  INTO children, dead, cancelled FROM purged p;
   WITH purged AS (
     DELETE FROM alkstore._batch_tally t
     WHERE t.parent_id = parent AND t.first_id <= (
@@ -117,7 +119,7 @@ BEGIN
   )
   SELECT count(*), coalesce(sum(p.added), 0)::bigint INTO tallies, tallied FROM purged p;
   UPDATE alkstore._batch b
-  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + children - dead
+  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + cancelled
   WHERE b.job_id = parent;
   RETURN children + tallies;
 END $$;

@@ -16,13 +16,13 @@
 -- In _job, `gated` marks a parent, which sends it to _choose (choose.sql). `tracked` marks parents and children, and sends ack and
 -- cancel to their slow paths. progress.sql also sets `tracked`. Both are NULL for other jobs.
 
--- One row for each child that has not been acked. The rows are deleted with their parent.
+-- One row for each child that has not been acked, or whose result is lost (child_results.sql). The rows are deleted with their parent.
 CREATE TABLE IF NOT EXISTS alkstore._child (
   job_id    bigint PRIMARY KEY,
   parent_id bigint NOT NULL,
   watched   boolean NOT NULL,
   queue     text COLLATE "C" NOT NULL,
-  outcome   text COLLATE "C" NOT NULL  -- live, dead or cancelled
+  outcome   text COLLATE "C" NOT NULL  -- live, dead, cancelled or lost
 )
 WITH (autovacuum_vacuum_scale_factor = 0.01);
 -- The ID is negated so that the primary key cannot supply this order. A scan of that would pass the children of other parents.
@@ -32,7 +32,7 @@ BEGIN
 END $$;
 
 CREATE OR REPLACE VIEW alkstore.child_jobs AS
-SELECT c.parent_id, c.job_id, c.queue, nullif(c.outcome, 'live') AS outcome FROM alkstore._child c;
+SELECT c.parent_id, c.job_id, c.queue, nullif(c.outcome, 'live') AS outcome FROM alkstore._child c WHERE c.outcome <> 'lost';
 COMMENT ON VIEW alkstore.child_jobs IS
 'Lists the children that have not been acked; see `add_children`. If a running parent has no rows, all of its children
 succeeded. The rows are deleted with the parent.
@@ -77,15 +77,15 @@ BEGIN
   SELECT j.run_at, j.serial_key, j.expires_at, j.attempts, j.gated INTO parent FROM alkstore._job j
   WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = j.released
   FOR KEY SHARE;
-  SELECT b.queue, b.marked_at, b.earlier_attempts INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
+  SELECT b.queue, b.marked_at INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
   IF batch.marked_at IS NOT NULL AND batch.queue = queue THEN
     RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
       USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
-  ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
+  ELSIF parent.attempts IS NULL OR (parent.attempts > 0 AND batch.queue IS NULL) THEN
     -- A revived child can continue while its parent is still dead.
     PERFORM FROM alkstore._batch b
     WHERE b.job_id = add_children.job_id AND batch.queue = add_children.queue
-      AND (b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = add_children.job_id)) IS NOT TRUE
+      AND (SELECT j.attempts > j.released FROM alkstore._job j WHERE j.id = add_children.job_id) IS NOT TRUE
     FOR KEY SHARE;
     IF NOT FOUND OR NOT alkstore._has_live_child(job_id) THEN
       RETURN false;
@@ -159,8 +159,9 @@ parent first, and create the batch in one transaction. A running child can add m
   have no other parent.
 
 Returns true if the children were added, and false if the parent is missing, has been claimed, or is dead and has no
-live child. In that case nothing changes. A revived parent accepts children until its next claim. A new parent cannot
-have a `serial_key`, an expiry or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
+live child. In that case nothing changes. A parent accepts children again after a revive, or if all of its claims were
+released. A new parent cannot have a `serial_key`, an expiry or a future `run_at`.
+The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
@@ -210,7 +211,7 @@ DECLARE
   held bigint[] := '{}'::bigint[];
 BEGIN
   FOREACH parent IN ARRAY parent_ids LOOP
-    SELECT b.marked_at IS NOT NULL, b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = parent)
+    SELECT b.marked_at IS NOT NULL, (SELECT j.attempts > j.released FROM alkstore._job j WHERE j.id = parent)
     INTO is_marked, has_started
     FROM alkstore._batch b WHERE b.job_id = parent
     FOR UPDATE SKIP LOCKED;
@@ -253,7 +254,8 @@ SELECT j.queue FROM alkstore._job j
 WHERE NOT j.ready AND j.due_at <= (SELECT alkstore._now() + interval '1 s') AND j.gated AND j.claim_expires_at IS NULL AND j.run_at < j.due_at;
 
 -- Makes a revived job a waiting parent again if it has a batch, and a live child again if its parent still exists. Neither needs to
--- park the parent, because the claim that reaches it checks its children.
+-- park the parent, because the claim that reaches it checks its children. A revive that is blocked during an upgrade still passes
+-- `attempts`, which is not used.
 CREATE OR REPLACE FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -270,7 +272,7 @@ BEGIN
       PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
     END IF;
   END IF;
-  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
+  UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = revived;
   IF FOUND THEN
     UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
   END IF;

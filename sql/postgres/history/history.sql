@@ -4,7 +4,7 @@
 -- Changes: _attempt.
 -- Locks: none. The caller has locked the jobs' rows in _job.
 
--- Rows are never updated.
+-- Rows are updated only to keep a child's result (child_results.sql), and by erase_tenant.
 CREATE TABLE IF NOT EXISTS alkstore._attempt (
   job_id     bigint NOT NULL,
   attempt    bigint NOT NULL,

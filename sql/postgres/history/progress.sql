@@ -178,6 +178,7 @@ AS $$
 DECLARE
   parents jsonb := jsonb_object(children::text[]);  -- a lookup in the array would be quadratic
   last record;
+  dropped record;
   is_acked boolean;
   parent bigint;
 BEGIN
@@ -197,5 +198,12 @@ BEGIN
       parent_id = CASE WHEN is_acked AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) THEN parent END
     WHERE s.job_id = last.job_id;
   END LOOP;
-  DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL;
+  FOR dropped IN
+    DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL
+    RETURNING s.job_id, s.queue, s.result IS NOT NULL OR s.result_error IS NOT NULL AS had_result
+  LOOP
+    IF dropped.had_result THEN  -- history was turned off
+      PERFORM alkstore._lose_result(dropped.job_id, (parents ->> dropped.job_id::text)::bigint, dropped.queue);
+    END IF;
+  END LOOP;
 END $$;

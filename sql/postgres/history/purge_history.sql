@@ -1,7 +1,8 @@
 -- purge_history deletes a queue's history by age, in steps of bounded size.
 --
--- Changes: _attempt, _ended_batch, _status and _deletion_scan.
--- Locks: the scan's advisory lock until commit, and then the records. The call waits for none of them.
+-- Changes: _attempt, _ended_batch, _status, _child and _deletion_scan.
+-- Locks: the scan's advisory lock until commit, the records, and the parents of results (child_results.sql).
+--   The call waits for none of them.
 --
 -- No index lists all records by age, because every recorded attempt would pay for it. A step therefore reads a window of the indexes
 -- on (queue, prune_at), and the scan moves on when nothing in the window is old enough.
@@ -60,19 +61,6 @@ DECLARE
 BEGIN
   DELETE FROM alkstore._ended_batch b
   WHERE b.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._ended_batch l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
-  GET DIAGNOSTICS deleted = ROW_COUNT;
-  RETURN deleted;
-END $$;
-
--- The same for the kept rows of _status.
-CREATE OR REPLACE FUNCTION alkstore._delete_statuses(job_ids bigint[], n bigint) RETURNS bigint
-LANGUAGE plpgsql VOLATILE
-AS $$
-DECLARE
-  deleted bigint;
-BEGIN
-  DELETE FROM alkstore._status s
-  WHERE s.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._status l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
   GET DIAGNOSTICS deleted = ROW_COUNT;
   RETURN deleted;
 END $$;

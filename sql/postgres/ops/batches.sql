@@ -7,7 +7,7 @@
 CREATE OR REPLACE VIEW alkstore._batch_states AS
 SELECT b.job_id, b.queue, b.created_at, b.added, b.purged_dead, b.purged_cancelled,
   CASE WHEN b.marked_at IS NOT NULL THEN 'cancelling' ELSE coalesce(
-    (SELECT CASE WHEN j.attempts > b.earlier_attempts THEN 'started' ELSE 'waiting' END FROM alkstore._job j WHERE j.id = b.job_id), 'dead')
+    (SELECT CASE WHEN j.attempts > j.released THEN 'started' ELSE 'waiting' END FROM alkstore._job j WHERE j.id = b.job_id), 'dead')
   END AS state
 FROM alkstore._batch b;
 
@@ -26,7 +26,7 @@ FROM (
     LATERAL (SELECT coalesce(sum(l.added), 0)::bigint AS added FROM alkstore._batch_tally l WHERE l.parent_id = b.job_id) t,
     LATERAL (
       SELECT count(*) AS children, count(*) FILTER (WHERE l.outcome = 'live') AS remaining, count(*) FILTER (WHERE l.outcome = 'dead') AS dead
-      FROM alkstore._child l WHERE l.parent_id = b.job_id) c
+      FROM alkstore._child l WHERE l.parent_id = b.job_id AND l.outcome <> 'lost') c
   UNION ALL
   SELECT e.job_id, e.queue, e.state, e.total, e.remaining, e.dead, e.cancelled, e.created_at, e.ended_at FROM alkstore._ended_batch e) a;
 COMMENT ON VIEW alkstore.batches IS
@@ -35,7 +35,7 @@ final counts remain for `keep_s` after the parent is acked or cancelled; see `se
 
 - `job_id`, `queue`, `created_at`: the parent, and when it was enqueued.
 - `state`: `waiting` until the parent is claimed, and then `started`; `cancelling` during `cancel_batch`; `dead`; or,
-  with history, `done` or `cancelled`. A revived parent is `waiting` again.
+  with history, `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
 - `total`: the number of children, which is the sum of the next four columns.
 - `remaining`, `succeeded`, `dead`, `cancelled`: the children that are live, or were acked, dead-lettered or cancelled.
 - `ended_at`: when the parent was acked or cancelled, or NULL.
@@ -74,7 +74,7 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE
-  parent bigint := (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
+  parent bigint := (SELECT c.parent_id FROM alkstore.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
 BEGIN
   IF parent IS NOT NULL THEN
     RETURN QUERY SELECT b.queue, b.job_id, b.state FROM alkstore._batch_states b WHERE b.job_id = parent;

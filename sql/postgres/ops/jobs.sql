@@ -16,7 +16,7 @@ SELECT
       SELECT 1 FROM generate_series(1, -j.attempts)
       UNION ALL
       SELECT 1 FROM alkstore._batch b
-      WHERE b.job_id = j.id AND (b.marked_at IS NOT NULL OR b.earlier_attempts = j.attempts AND (
+      WHERE b.job_id = j.id AND (b.marked_at IS NOT NULL OR j.released = j.attempts AND (
         SELECT true FROM alkstore._child c WHERE c.parent_id = j.id AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1)))
       THEN 'waiting' WHEN j.claim_expires_at IS NOT NULL THEN 'lapsed' WHEN j.ready OR j.run_at <= clock.now THEN 'ready' ELSE 'delayed' END
     WHEN j.expires_at < clock.now OR j.ready IS NULL THEN 'expired'

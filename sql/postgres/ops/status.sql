@@ -89,7 +89,7 @@ COMMENT ON TYPE alkstore.child_result IS
 'The result of `get_child_results`.
 
 - `job_id`, `queue`: the child.
-- `result`, `result_error`: the values that the child passed to `set_result`.';
+- `result`, `result_error`: the values that the child passed to `set_result`, or an error if they were deleted.';
 
 CREATE OR REPLACE FUNCTION alkstore.get_child_results(queue text, job_id bigint) RETURNS SETOF alkstore.child_result
 LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -97,15 +97,21 @@ SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 BEGIN
   RETURN QUERY
-  SELECT s.job_id, s.queue, s.result, s.result_error FROM alkstore._status s
-  WHERE s.parent_id = get_child_results.job_id AND get_child_results.queue = coalesce(
+  SELECT s.job_id, s.queue, s.result, s.result_error
+  FROM (
+    SELECT k.job_id, k.queue, k.result, k.result_error FROM alkstore._status k WHERE k.parent_id = get_child_results.job_id
+    UNION ALL
+    SELECT c.job_id, c.queue, NULL::json, 'the result is missing: its history was deleted or turned off'::text
+    FROM alkstore._child c WHERE c.parent_id = get_child_results.job_id AND c.outcome = 'lost') s
+  WHERE get_child_results.queue = coalesce(
     (SELECT b.queue FROM alkstore._batch b WHERE b.job_id = get_child_results.job_id),
     (SELECT e.queue FROM alkstore._ended_batch e WHERE e.job_id = get_child_results.job_id))
   ORDER BY -s.job_id DESC;
 END $$;
 COMMENT ON FUNCTION alkstore.get_child_results(text, bigint) IS
 'Returns the results of the acked direct children of the parent `job_id` of `queue`, in ID order. The parent must have a
-row in `batches`. Children that set no result, or whose history has been deleted, are left out.
+row in `batches`. Children that set no result are left out. While the parent is live or dead, sweeps keep the
+results, and a child whose result was deleted anyway has a `result_error`.
 
 Example:
   SELECT job_id, result FROM alkstore.get_child_results(''emails'', 1);';

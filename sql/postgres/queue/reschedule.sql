@@ -15,9 +15,7 @@ BEGIN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
-    PERFORM FROM alkstore._job j
-    WHERE j.id = _move_to.job_id AND j.gated
-      AND j.attempts = coalesce((SELECT b.earlier_attempts FROM alkstore._batch b WHERE b.job_id = j.id), 0);
+    PERFORM FROM alkstore._job j WHERE j.id = _move_to.job_id AND j.gated AND j.attempts = j.released;
     IF FOUND AND alkstore._has_live_child(job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job that waits for children cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';

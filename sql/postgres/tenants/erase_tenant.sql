@@ -218,6 +218,65 @@ BEGIN
   RETURN renamed = cardinality(ids);
 END $$;
 
+-- Matches the key that the Python package appends to the payload of a child task, and captures its value.
+CREATE OR REPLACE FUNCTION alkstore._parent_queue_form() RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT E', "parent_queue": ("(?:[^"\\\\]|\\\\.)*")[}]$'::text $$;
+
+-- Lists the jobs in a range of IDs whose parent_queue belongs to the tenant. A name with JSON escapes has at most 1530 characters.
+CREATE OR REPLACE FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS bigint[]
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  form text := alkstore._parent_queue_form();
+  parent record;
+  ids bigint[] := '{}'::bigint[];
+BEGIN
+  FOR parent IN
+    SELECT substring(right(r.payload::text, 1600), form) AS queue, array_agg(r.id) AS ids
+    FROM (
+      SELECT j.id, j.payload FROM alkstore._job j
+      UNION ALL SELECT d.id, d.payload FROM alkstore._dead_job d
+      UNION ALL SELECT a.job_id, a.payload FROM alkstore._attempt a) r
+    WHERE r.id > passed AND r.id <= last_id AND r.payload::text COLLATE "C" LIKE '{"task":%, "parent_queue": "%"}'
+    GROUP BY 1
+  LOOP
+    BEGIN
+      IF alkstore._is_of_tenant(parent.queue::json #>> '{}', suffix) THEN
+        ids := ids || parent.ids;
+      END IF;
+    EXCEPTION WHEN data_exception OR feature_not_supported THEN  -- a string that text cannot hold is not a queue's name
+    END;
+  END LOOP;
+  RETURN ids;
+END $$;
+
+-- Removes that key from their payloads. Returns false if a job was locked, or has moved to another table meanwhile.
+CREATE OR REPLACE FUNCTION alkstore._erase_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  form text := alkstore._parent_queue_form();
+  ids bigint[] := alkstore._find_parent_queues(suffix, passed, last_id);
+  queues text[];
+BEGIN
+  IF ids = '{}' THEN
+    RETURN true;
+  END IF;
+  WITH changed AS (
+    UPDATE alkstore._job j SET payload = regexp_replace(j.payload::text, form, '}')::json
+    WHERE j.id = ANY (ARRAY(SELECT l.id FROM alkstore._job l WHERE l.id = ANY (ids) FOR NO KEY UPDATE SKIP LOCKED))
+    RETURNING j.queue
+  )
+  SELECT array_agg(DISTINCT c.queue) INTO queues FROM changed c;
+  PERFORM alkstore._wake(q.queue) FROM unnest(queues) q (queue);  -- claims skip the jobs until this transaction ends
+  UPDATE alkstore._dead_job d SET payload = regexp_replace(d.payload::text, form, '}')::json
+  WHERE d.id = ANY (ARRAY(SELECT l.id FROM alkstore._dead_job l WHERE l.id = ANY (ids) FOR UPDATE SKIP LOCKED));
+  UPDATE alkstore._attempt a SET payload = regexp_replace(a.payload::text, form, '}')::json
+  WHERE a.ctid = ANY (ARRAY(SELECT l.ctid FROM alkstore._attempt l WHERE l.job_id = ANY (ids) AND l.payload IS NOT NULL FOR UPDATE SKIP LOCKED));
+  RETURN alkstore._find_parent_queues(suffix, passed, last_id) = '{}';
+END $$;
+
 -- Deletes up to n of the tenant's limits, settings and pauses, and up to `width` of its receipts and check-ins, which are not counted.
 CREATE OR REPLACE FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE
@@ -314,7 +373,7 @@ BEGIN
     jobs := alkstore._erase_window(suffix, passed, last_id, n - deleted, width);
     deleted := deleted + jobs.deleted;
     last_id := coalesce(jobs.remaining - 1, last_id);
-    IF alkstore._anonymize_children(suffix, passed, last_id) THEN
+    IF alkstore._anonymize_children(suffix, passed, last_id) AND alkstore._erase_parent_queues(suffix, passed, last_id) THEN
       IF edge IS NOT NULL THEN
         scan.passed := last_id;
       ELSIF jobs.remaining IS NULL AND deleted < n THEN

@@ -6,7 +6,7 @@
 --
 --   parent_id         The batch in which this one is nested. That batch may have ended.
 --   total             The number of children ever added.
---   revived_attempts  The parent's `attempts` when it was last revived. The parent has started if it has more now.
+--   revived_attempts  Unused since 0.18.0.
 --   cancelled_at      When cancel_batch marked the batch.
 --   dead, cancelled   The ended children whose rows cancel_batch has already deleted.
 --   pass, at_id, after_id  Where cancel_batch continues.
@@ -47,7 +47,7 @@ CREATE INDEX IF NOT EXISTS __alkstore_ended_batch_prune ON __alkstore_ended_batc
 -- These are two views, so that calls that need only the state do not have to compile the counts.
 CREATE VIEW IF NOT EXISTS __alkstore_batch_state(id, queue, state) AS
 SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
-  (SELECT iif(j.attempts > b.revived_attempts, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+  (SELECT iif(j.attempts > j.released, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
 FROM __alkstore_batch b;
 
 CREATE VIEW IF NOT EXISTS __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS

@@ -7,8 +7,9 @@
 --   the parent, and have no other parent. A row that omits both adds no child, and only checks the parent.
 --
 -- With `RETURNING`, the statement returns a row for each child. It returns no row and changes nothing if the parent is
--- missing, has been claimed since it was enqueued or last revived, or is dead and has no live child. A new parent cannot
--- have a `serial_key`, an expiry or a future `run_at`. Adding to a batch that `alkstore_cancel_batch` has marked is an error.
+-- missing, has been claimed, or is dead and has no live child. A parent accepts children again after a revive, or if all
+-- of its claims were released. A new parent cannot have a `serial_key`, an expiry or a future `run_at`.
+-- Adding to a batch that `alkstore_cancel_batch` has marked is an error.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -21,7 +22,8 @@
 -- A waiting parent is blocked with ready = 2. Parents and children also get a row in __alkstore_key, even without a key. Every ack
 -- deletes that row anyway, so a trigger on it ends the child at no cost to other jobs.
 
--- One row for each child that has not been acked. The rows are deleted with their parent.
+-- One row for each child that has not been acked. An acked child whose result has been deleted has one too, with the outcome `lost`
+-- (child_results.sql). The rows are deleted with their parent.
 CREATE TABLE IF NOT EXISTS __alkstore_child (
   id        INTEGER PRIMARY KEY,
   parent_id INTEGER NOT NULL,
@@ -33,6 +35,7 @@ CREATE INDEX IF NOT EXISTS __alkstore_child_parent ON __alkstore_child (parent_i
 
 CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
+-- A revived child can add children while its parent is still dead.
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name)
@@ -42,8 +45,7 @@ BEGIN
   FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)))
-    -- A revived child can continue while its parent is still dead.
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT released FROM __alkstore_batch WHERE id = NEW.job_id)))
     AND NOT EXISTS (
       SELECT 1 FROM __alkstore_batch b
       WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
@@ -92,8 +94,7 @@ WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
 BEGIN
   UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET ready = 2
-  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2
-    AND attempts = (SELECT b.revived_attempts FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id);
+  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2 AND attempts = released;
 END;
 
 -- Records that the job `id` has ended, if it is a live child. `outcome` is NULL for an ack. The last child unblocks the parent,
@@ -140,4 +141,4 @@ END;
 --
 -- Example:
 --   SELECT job_id, outcome FROM alkstore_child_jobs WHERE parent_id = 1;
-CREATE VIEW IF NOT EXISTS alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
+CREATE VIEW IF NOT EXISTS alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child WHERE outcome IS NOT 'lost';

@@ -1,7 +1,7 @@
 -- The history of attempts, for queues that have called alkstore_set_history (settings.sql). A call that ends an attempt records it
 -- just before it changes or deletes the job's row, and a sweep deletes old records.
 --
--- Changes: __alkstore_attempt, whose rows are never updated.
+-- Changes: __alkstore_attempt. Its rows are updated only to keep a child's result (child_results.sql), and by an erasure.
 CREATE TABLE IF NOT EXISTS __alkstore_attempt (
   job_id     INTEGER NOT NULL,
   attempt    INTEGER NOT NULL,
@@ -38,14 +38,6 @@ BEGIN
     substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
   CROSS JOIN __alkstore_clock c
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
-END;
-
--- Deletes one record. promote.sql explains why a sweep does not use DELETE ... WHERE rowid IN (...).
-CREATE VIEW IF NOT EXISTS __alkstore_forget_attempt(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
-BEGIN
-  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id;
 END;
 
 -- alkstore_job_history: Lists the attempts that ended while their queue recorded history; see `alkstore_set_history`.

@@ -122,13 +122,11 @@ BEGIN
 END;
 
 -- Keeps the status record if the job is live and its queue records history, and deletes it otherwise. Only the ack of the attempt that
--- staged a result keeps that result.
+-- staged a result keeps that result. Without history, a child's result is recorded as lost (child_results.sql).
 CREATE VIEW IF NOT EXISTS __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_keep_status_call INSTEAD OF INSERT ON __alkstore_keep_status
 BEGIN
-  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL
-  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
   INSERT INTO __alkstore_status(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
   SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
   FROM (
@@ -141,13 +139,10 @@ BEGIN
     state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
     started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
     parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES ((
+    SELECT id FROM __alkstore_status WHERE id = NEW.id AND state IS NULL AND NEW.state = 'succeeded'
+      AND coalesce(result, result_error) IS NOT NULL), 'lost');
   DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
-END;
-
--- Deletes one row. promote.sql explains why a sweep does not use DELETE ... WHERE id IN (...).
-CREATE VIEW IF NOT EXISTS __alkstore_forget_status(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER IF NOT EXISTS __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
-BEGIN
-  DELETE FROM __alkstore_status WHERE id = NEW.id;
+  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL, parent_id = NULL
+  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> attempts);
 END;

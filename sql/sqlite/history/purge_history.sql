@@ -11,7 +11,7 @@
 --   INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('emails', 86400)
 --   RETURNING (SELECT done FROM alkstore_deleted);
 
--- Changes: __alkstore_attempt, __alkstore_ended_batch, __alkstore_status, __alkstore_deletion_scan and __alkstore_deleted.
+-- Changes: __alkstore_attempt, __alkstore_ended_batch, __alkstore_status, __alkstore_child, __alkstore_deletion_scan and __alkstore_deleted.
 --
 -- No index lists all records by age, because every recorded attempt would pay for it. A step therefore reads a window of the indexes
 -- on (queue, prune_at), and the scan moves on when nothing in the window is old enough.
@@ -92,7 +92,7 @@ WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
-  DELETE FROM __alkstore_status WHERE id = NEW.status_id;
+  INSERT INTO __alkstore_forget_status(id) VALUES (NEW.status_id);
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
 END;
 

@@ -52,6 +52,7 @@ END;
 
 CREATE VIEW IF NOT EXISTS __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
+-- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_limit_call INSTEAD OF INSERT ON __alkstore_check_limit
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
@@ -59,7 +60,6 @@ BEGIN
   WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
   SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
   WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
-  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
   SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
@@ -69,9 +69,9 @@ END;
 -- Replaces the queue's row, or deletes it if both limits are NULL. A queue with a shared limit keeps its row.
 CREATE VIEW IF NOT EXISTS __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
+-- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
 CREATE TRIGGER IF NOT EXISTS __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
 BEGIN
-  -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
   INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
   VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
     SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due

@@ -3,7 +3,7 @@
 --
 -- - `job_id`, `queue`: the parent.
 -- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
---   history, also `done` or `cancelled`.
+--   history, also `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
 -- - `total`: the number of children, which is the sum of the next four columns.
 -- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
 -- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
@@ -34,4 +34,4 @@ CREATE VIEW IF NOT EXISTS alkstore_parents(queue, job_id, parent_queue, parent_i
 SELECT
   c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
   (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
-FROM __alkstore_child c;
+FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';

@@ -19,10 +19,10 @@
 CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
+-- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
+-- create a temporary table, which costs more than the rest of the call.
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
-  -- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
-  -- create a temporary table, which costs more than the rest of the call.
   INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);

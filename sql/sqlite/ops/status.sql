@@ -52,7 +52,8 @@ FROM (
   WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status r WHERE r.id = f.job_id)) s;
 
 -- alkstore_child_results: Lists the kept results of the acked direct children of a parent that is in `alkstore_batches`.
--- Filter it by `parent_id`. A child with neither a result nor a result error is not listed.
+-- Filter it by `parent_id`. A child with neither a result nor a result error is not listed. While the parent is live or
+-- dead, sweeps keep the results, and a child whose result was deleted anyway has a `result_error`.
 --
 -- - `parent_queue`, `parent_id`: the parent.
 -- - `job_id`, `queue`: the child.
@@ -66,5 +67,9 @@ CREATE VIEW IF NOT EXISTS alkstore_child_results AS
 SELECT
   (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
   r.result, r.result_error
-FROM __alkstore_status r INDEXED BY __alkstore_status_parent
-WHERE r.parent_id IS NOT NULL AND parent_queue IS NOT NULL;
+FROM (
+  SELECT parent_id, id, queue, result, result_error FROM __alkstore_status INDEXED BY __alkstore_status_parent WHERE parent_id IS NOT NULL
+  UNION ALL
+  SELECT parent_id, id, queue, CAST(NULL AS TEXT), CAST('the result is missing: its history was deleted or turned off' AS TEXT)
+  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE outcome = 'lost') r
+WHERE parent_queue IS NOT NULL;

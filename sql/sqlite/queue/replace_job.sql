@@ -18,6 +18,8 @@
 CREATE VIEW IF NOT EXISTS alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s) AS
 SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
+-- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
+-- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
 CREATE TRIGGER IF NOT EXISTS __alkstore_replace_job_check INSTEAD OF INSERT ON alkstore_replace_job
 BEGIN
   INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
@@ -27,8 +29,6 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
 
-  -- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
-  -- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
   UPDATE __alkstore_key SET unique_key = NULL
   WHERE id = (
     SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c

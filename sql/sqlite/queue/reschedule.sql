@@ -41,8 +41,8 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
   FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
-  FROM __alkstore_batch
-  WHERE id = NEW.id AND NEW.run_at > NEW.now AND revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.id)
+  FROM __alkstore_job_2
+  WHERE id = NEW.id AND NEW.run_at > NEW.now AND attempts = released
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL);
   UPDATE __alkstore_job_2 SET
     run_at = NEW.run_at,

@@ -44,8 +44,7 @@ BEGIN
   DELETE FROM __alkstore_dead_job WHERE id = NEW.job_id;
   UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
   INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
-  UPDATE __alkstore_batch SET cancelled_at = NULL, revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)
-  WHERE id = NEW.job_id;
+  UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.job_id;
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = NEW.job_id
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);

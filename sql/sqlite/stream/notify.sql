@@ -32,6 +32,7 @@ SELECT id, channel, payload, sent_at FROM __alkstore_message;
 
 CREATE VIEW IF NOT EXISTS alkstore_notify(channel, payload) AS SELECT NULL, NULL WHERE 0;
 
+-- Deletes up to two old messages for each new one, so that a backlog shrinks and every call stays short.
 CREATE TRIGGER IF NOT EXISTS __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
@@ -51,7 +52,6 @@ BEGIN
     END,
     now
   FROM __alkstore_clock;
-  -- Delete up to two old messages for each new one, so that a backlog shrinks and every call stays short.
   DELETE FROM __alkstore_message WHERE id IN (
     SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
     WHERE sent_at < (SELECT now FROM __alkstore_clock) - 300);

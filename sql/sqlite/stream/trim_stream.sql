@@ -27,13 +27,13 @@ CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT coalesce(max(trimm
 
 CREATE VIEW IF NOT EXISTS alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
 
+-- Stops at the lowest of the requested offset and the consumers' offsets. min() ignores NULL.
 CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_check INSTEAD OF INSERT ON alkstore_trim_stream
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- Stop at the lowest of the requested offset and the consumers' offsets. min() ignores NULL.
   INSERT INTO __alkstore_trim_stream(stream, last, n)
   SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL

@@ -53,10 +53,11 @@ BEGIN
       WHERE job_id > NEW.passed ORDER BY job_id LIMIT 1 OFFSET 20 * max(NEW.n, 100)));
 END;
 
--- Notices are recognized by their payload, because the history does not mark them and clients can forward them. A job's large
--- payload is read only if the database sent it.
+-- Notices are recognized by their payload, because the history does not mark them and clients can forward them. A job with a
+-- large payload is a notice only if the database sent it.
 --
--- An erased child keeps its row without the tenant's name, so that its parent does not count it as a success.
+-- An erased child keeps its row without the tenant's name, so that its parent does not count it as a success. The children of
+-- an erased parent lose the key parent_queue, which the Python package appends to a task's payload.
 CREATE VIEW IF NOT EXISTS __alkstore_erase_window(suffix, n, passed, edge, last_id) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_erase_window_call INSTEAD OF INSERT ON __alkstore_erase_window
@@ -88,7 +89,26 @@ BEGIN
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   UPDATE __alkstore_child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)
   WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_rewrite(id, payload)
+  SELECT id, json_remove(payload, '$.parent_queue')
+  FROM (
+    SELECT *, iif(payload GLOB '{"task":*, "parent_queue": "*"}', json_extract(payload, '$.parent_queue'), '') AS queue
+    FROM (
+      SELECT id, payload FROM __alkstore_job_2 UNION ALL SELECT id, payload FROM __alkstore_dead_job
+      UNION ALL SELECT id, payload FROM __alkstore_payload UNION ALL SELECT job_id, payload FROM __alkstore_attempt))
+  WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
   INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
+END;
+
+-- Replaces the payload of the job `id`, wherever it is stored.
+CREATE VIEW IF NOT EXISTS __alkstore_rewrite(id, payload) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rewrite_call INSTEAD OF INSERT ON __alkstore_rewrite
+BEGIN
+  UPDATE __alkstore_job_2 SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_dead_job SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_payload SET payload = NEW.payload WHERE id = NEW.id;
+  UPDATE __alkstore_attempt SET payload = NEW.payload WHERE job_id = NEW.id AND payload NOTNULL;
 END;
 
 -- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so the other records

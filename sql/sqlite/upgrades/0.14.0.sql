@@ -4,11 +4,10 @@ CREATE TABLE __alkstore_old_parent AS
 SELECT parent_id AS id, count(*) AS total FROM main.__alkstore_child
 GROUP BY parent_id LIMIT iif(EXISTS (SELECT 1 FROM main.__alkstore_batch), 0, -1);
 
--- Only a revive leaves a job with an error and all of its attempts. Such a parent counts as not started.
-INSERT INTO main.__alkstore_batch (id, queue, parent_id, created_at, total, revived_attempts)
+INSERT INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
 SELECT
   p.id, coalesce(j.queue, d.queue), (SELECT c.parent_id FROM main.__alkstore_child c WHERE c.id = p.id),
-  coalesce(j.created_at, d.created_at), p.total, iif(j.attempts = j.released AND j.retry_error IS NOT NULL, j.attempts, 0)
+  coalesce(j.created_at, d.created_at), p.total
 FROM main.__alkstore_old_parent p LEFT JOIN main.__alkstore_job_2 j ON j.id = p.id LEFT JOIN main.__alkstore_dead_job d ON d.id = p.id
 WHERE coalesce(j.id, d.id) IS NOT NULL;
 

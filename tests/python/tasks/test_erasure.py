@@ -12,6 +12,7 @@ import pytest
 from alkstore import Busy, InvalidName, InvalidOption
 from alkstore.calls import batches
 from alkstore.tasks import App
+from tests.python.helpers.erasure import search, step
 
 Customer = Enum("Customer", {"ACME": "acme"}, type=str)
 
@@ -71,3 +72,31 @@ def test_history_is_purged_by_age(store, clock):
             queue.purge_history(age)
     assert store.outbox("q").purge_history(0) == 0
     assert (queue.purge_history(timedelta(hours=1)), queue.purge_history(0)) == (5, 1)
+
+
+@pytest.mark.parametrize("size", [1, 5000])
+def test_no_table_keeps_the_tenant_of_a_parent(engine_app, installed_target, size):
+    tenant, args = 'zebra "é😀\\*', ["é\0" * size, 1e100, 10**30]
+    queue, work = engine_app.store.queue("default"), engine_app.task(lambda a: None, name="work")
+    queue.set_history(600)
+    work.using(tenant=tenant).after([work.prepare(args)] * 3).enqueue(0)
+    acked, dead, running = queue.claim_batch("w", 3)
+    assert acked.ack()
+    assert dead.fail("error")
+    assert engine_app.erase_tenant(tenant) == 1
+    assert search(installed_target, "zebra") == []
+    rows = [*queue.get_history(acked.id), queue.get_job(dead.id), queue.get_job(running.id)]
+    assert [row.payload for row in rows] == [{"task": "work", "args": [args], "kwargs": {}}] * 3
+
+
+def test_an_erasure_is_not_done_while_a_child_of_the_tenant_is_being_acked(roles):
+    with closing(App(roles.pg_url)) as app, psycopg.connect(roles.pg_url) as other:
+        queue, work = app.store.queue("default"), app.task(lambda: None, name="work")
+        queue.set_history(600)
+        parent = work.using(tenant="zebra")
+        queue.tenant("zebra").cancel(parent.after([work.prepare()]).enqueue())
+        queue.claim_batch("w", 1)[0].ack(tx=other)
+        assert step(app.store, "zebra") == (2, False)
+        other.commit()
+        assert step(app.store, "zebra") == (0, True)
+    assert search(roles.pg_url, "zebra") == []

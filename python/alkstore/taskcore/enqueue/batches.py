@@ -179,6 +179,7 @@ class Tree:
         for task, payload, parent in zip(self._tasks, self._payloads, self._parents, strict=True):
             queue = outer_queue if parent is None else self._tasks[parent].queue
             # Workers before 0.14.0 look for a parent only in these queues and the one named here.
+            # erase_tenant finds the key only at the end of the payload.
             is_found = queue in (None, task.queue) or queue in task._definition.app_queues
             text = payload_text(payload if is_found else payload | {"parent_queue": queue})
             jobs.append((arguments[task], text))

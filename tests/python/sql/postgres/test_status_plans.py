@@ -56,3 +56,17 @@ def test_calls_cost_the_same_with_10_and_with_30000_records(session: Session) ->
 def test_a_purge_reads_only_its_window_of_records(session: Session) -> None:
     session.run(RECORDS.format(1, 30_000))
     assert session.costs("SELECT alkstore.purge_history('q', 0, 1)", 2)[-1] < 100
+
+
+def test_a_sweep_reads_only_its_chunk_of_awaited_results(session: Session) -> None:
+    session.run("""
+        SELECT alkstore.enqueue('p', '0') FROM generate_series(1, 10);
+        SELECT alkstore.add_children('p', 9, 'p', '{10}')""")
+    overdue = RECORDS.replace("'3000-01-01'", "'epoch'").replace("now()", "'epoch'")
+    sweep = "SELECT alkstore.sweep_expired('q', 10)"
+    session.run(overdue.format(11, 100))
+    few = max(session.costs(sweep, 18)[1:])
+    session.run(overdue.format(101, 30_000))
+    assert session.costs(sweep, 2)[-1] < 2 * few
+    session.run("SELECT alkstore.sweep_expired('q')")
+    assert session.costs(sweep, 2)[-1] < 2 * few

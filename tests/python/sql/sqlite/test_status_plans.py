@@ -51,3 +51,17 @@ def test_calls_cost_the_same_with_6_and_with_3000_jobs() -> None:
             # For IN, SQLite then scans, and INDEXED BY cannot name the rowid.
             del many["list"], many["subquery"]
         assert {n: steps for n, steps in many.items() if steps > few[n] + 200} == {}, statistics
+
+
+def test_a_sweep_reads_only_its_chunk_of_awaited_results() -> None:
+    def costs(jobs: int) -> list[int]:
+        database = StepCounter()
+        database.connection.execute("INSERT INTO alkstore_set_history VALUES ('q', 60)")
+        database.connection.executemany(GROUP, [{"id": i} for i in range(0, jobs, 6)])
+        database.connection.execute("UPDATE test_clock SET now = now + 61")
+        sweep = "INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('q', {})".format
+        calls = {"first": (sweep(10), []), "rest": (sweep("NULL"), []), "idle": (sweep(10), [])}
+        steps = [database.costs(calls) for _ in with_any_statistics(database)]
+        return [each[name] for each in steps for name in ("first", "idle")]
+
+    assert all(b <= a + 200 for a, b in zip(costs(60), costs(1200), strict=True))

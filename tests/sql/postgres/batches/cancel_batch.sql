@@ -411,7 +411,7 @@ SELECT alkstore.add_children('p', 1, 'c', '{2}');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT alkstore.release('p', 1, 1);
+SELECT alkstore.retry('p', 1, 1, delay_s => 0);
 SELECT alkstore.revive('c', 2);
 SELECT alkstore.cancel_batch('p', 1, 0);
 SELECT alkstore.reschedule('p', 1, delay_s => 9);

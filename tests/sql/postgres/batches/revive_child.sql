@@ -1,6 +1,6 @@
 -- Reviving the children and the parent of a batch. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(18);
+SELECT plan(21);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -100,11 +100,11 @@ SELECT alkstore.add_children('p', 1, 'c', '{2}');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT alkstore.release('p', 1, 1);
+SELECT alkstore.retry('p', 1, 1, delay_s => 0);
 SELECT alkstore.revive('c', 2);
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '1|ready', '2|ready');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT alkstore.retry('p', 1, 2, delay_s => 0);
+SELECT alkstore.release('p', 1, 2);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
 SELECT pg_temp.advance(301);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -197,7 +197,7 @@ SELECT alkstore.add_children('p', 1, 'c', '{3}');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT alkstore.cancel('c', 3);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT alkstore.release('p', 1, 2);
+SELECT alkstore.retry('p', 1, 2, delay_s => 0);
 SELECT pg_temp.expect_effect($$ alkstore.add_children('p', 1, 'c', '{4}') $$, 'false, untouched');
 SELECT pg_temp.expect(
   $$ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore.batches ORDER BY 1 $$,
@@ -259,7 +259,7 @@ SELECT alkstore.add_children('p', 1, 'c', '{2}');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
-SELECT alkstore.release('p', 1, 1);
+SELECT alkstore.retry('p', 1, 1, delay_s => 0);
 SELECT alkstore.revive('c', 2);
 SELECT alkstore.reschedule('p', 1, delay_s => 9);
 SELECT pg_temp.expect($$ SELECT job_id, condition FROM alkstore.jobs ORDER BY 1 $$, '1|delayed', '2|ready');
@@ -316,6 +316,59 @@ SELECT alkstore.ack('c', 3, 1);
 SELECT pg_temp.expect($$ SELECT total, succeeded FROM alkstore.batches $$, '2|2');
 SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'delayed');
 SELECT pg_temp.verdict('[revive-child] a rescheduled parent accepts children and keeps its delay');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '0');
+SELECT alkstore.enqueue('c', '0');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.release('p', 1, 1);
+SELECT pg_temp.expect($$ SELECT state, total, succeeded, cancelled FROM alkstore.batches $$, 'waiting|1|0|0');
+SELECT alkstore.revive('c', 2);
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'waiting');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.enqueue('c', '0');
+SELECT alkstore.ack('c', 2, 2);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[3]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT alkstore.cancel('c', 3);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT pg_temp.expect($$ SELECT state, total, succeeded, cancelled FROM alkstore.batches $$, 'started|2|1|1');
+SELECT pg_temp.verdict('[revive-child] a released parent waits for a revived child, and accepts its continuation');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '0');
+SELECT alkstore.enqueue('c', '0');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.release('p', 1, 1);
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'waiting');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT alkstore.cancel('c', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT pg_temp.verdict('[revive-child] a released parent waits for a child that was revived during its claim');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '0');
+SELECT alkstore.enqueue('c', '0');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.revive('c', 2);
+SELECT alkstore.release('p', 1, 1, 9);
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs WHERE job_id = 1 $$, 'waiting');
+SELECT alkstore.cancel('c', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT pg_temp.advance(9);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT pg_temp.verdict('[revive-child] a released parent also waits for the delay of its release');
 
 SELECT * FROM finish();
 ROLLBACK;

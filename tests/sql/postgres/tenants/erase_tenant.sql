@@ -1,6 +1,6 @@
 -- Erasing the tenant a. With n below 100, a call reads 2,000 rows of each table.
 BEGIN;
-SELECT plan(15);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -235,6 +235,36 @@ SELECT alkstore.add_children('alerts', 3, 'q/tenant=a', ARRAY[4]);
 SELECT alkstore.erase_tenant('a', 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('alerts', 'w', 1) $$);
 SELECT pg_temp.verdict('[erase-tenant] an erased notice does not start when its serial child goes first');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('c', 100);
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p/tenant=a"}');
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p\"/tenant=a"}');
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p/tenant=\u0061"}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '1', '2', '3');
+SELECT alkstore.ack('c', 1, 1);
+SELECT alkstore.fail('c', 2, 1);
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a') WHERE done $$, '0');
+SELECT pg_temp.expect($$ SELECT payload FROM alkstore.job_history ORDER BY job_id $$, '{"task":"t"}', 'NULL');
+SELECT pg_temp.expect($$ SELECT payload FROM alkstore.dead_jobs $$, '{"task":"t"}');
+SELECT pg_temp.expect($$ SELECT payload FROM alkstore.jobs WHERE condition = 'processing' $$, '{"task":"t"}');
+SELECT pg_temp.verdict('[erase-tenant] live, dead and recorded tasks lose a parent_queue of the tenant');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p/tenant=b/tenant=a"}');
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p/tenant=\u0000"}');
+SELECT alkstore.enqueue('c', '{"task":"t", "parent_queue": "p/tenant=\ud800"}');
+SELECT alkstore.enqueue('c', '{"task":"t", "kwargs": {"n": 1, "parent_queue": "p/tenant=a"}}');
+SELECT alkstore.enqueue('c', '{"n": 1, "parent_queue": "p/tenant=a"}');
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.erase_tenant('a') WHERE done $$, '0');
+SELECT pg_temp.expect(
+  $$ SELECT payload::text FROM alkstore.jobs ORDER BY job_id $$,
+  '{"task":"t", "parent_queue": "p/tenant=b/tenant=a"}',
+  '{"task":"t", "parent_queue": "p/tenant=\u0000"}',
+  '{"task":"t", "parent_queue": "p/tenant=\ud800"}',
+  '{"task":"t", "kwargs": {"n": 1, "parent_queue": "p/tenant=a"}}',
+  '{"n": 1, "parent_queue": "p/tenant=a"}');
+SELECT pg_temp.verdict('[erase-tenant] other uses of parent_queue are not changed');
 
 SELECT * FROM finish();
 ROLLBACK;

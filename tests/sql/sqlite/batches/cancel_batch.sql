@@ -585,7 +585,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 1, 0);
 INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
 INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
 INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('p', 1, 9);

@@ -146,23 +146,204 @@ SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE par
 SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 2 ORDER BY job_id;
 --> 3|q/tenant=a|30|NULL
 
--- [child-results] a result is pruned even if the parent has not run
-INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
-INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
+-- [child-results] a result and its attempt are kept while the parent is waiting, running or dead
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
-VALUES ('q', 1, 'q/tenant=a', 2);
-INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q/tenant=a', 2, 1, '20') RETURNING 1;
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+UPDATE test_clock SET now = now + 1000;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 3
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 0
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
+--> 2
+SELECT subject FROM alkstore_doctor WHERE finding = 'unpruned history';
+--> (no rows)
+UPDATE test_clock SET now = now + 1000;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q/tenant=a', 2, 1);
-UPDATE test_clock SET now = now + 101;
-INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
 SELECT pruned FROM alkstore_swept;
 --> 2
-SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_queue = 'q' AND parent_id = 1 ORDER BY job_id;
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+UPDATE test_clock SET now = now + 900000;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 2
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|20|NULL
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
+--> 2
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('p', 1, 2);
+UPDATE test_clock SET now = now + 86401;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 2
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
 --> (no rows)
-SELECT succeeded FROM alkstore_status WHERE queue = 'q' AND job_id = 1;
+SELECT state FROM alkstore_status WHERE job_id = 2;
+--> (no rows)
+
+-- [child-results] the chunks of a sweep get past the kept results
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+UPDATE test_clock SET now = now + 101;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', 1);
+SELECT pruned FROM alkstore_swept;
+--> 1
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
+--> 2
+--> 3
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', 1);
+SELECT pruned FROM alkstore_swept;
+--> 1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', 1);
+SELECT pruned FROM alkstore_swept;
+--> 1
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', 1);
+SELECT pruned FROM alkstore_swept;
+--> 0
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
+--> 2
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|20|NULL
+
+-- [child-results] a dead parent that is past its retention period loses its results
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('p', '0', 101);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+UPDATE test_clock SET now = now + 101;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 3
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|20|NULL
+UPDATE test_clock SET now = now + 102;
+INSERT INTO alkstore_sweep_expired(queue, n) VALUES ('c', NULL);
+SELECT pruned FROM alkstore_swept;
+--> 2
+SELECT job_id FROM alkstore_job_history ORDER BY 1;
+--> (no rows)
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|NULL|the result is missing: its history was deleted or turned off
+
+-- [child-results] a purged result is reported, and its child still counts as succeeded
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('c', 0);
+SELECT deleted FROM alkstore_deleted WHERE done;
+--> 3
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|NULL|the result is missing: its history was deleted or turned off
+SELECT * FROM alkstore_child_jobs;
+--> (no rows)
+SELECT * FROM alkstore_parents;
+--> (no rows)
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> waiting|2|2|0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 100);
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> cancelled|2|2|0
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> (no rows)
+
+-- [child-results] an erased result is reported without its tenant
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+INSERT INTO alkstore_erase_tenant(tenant) VALUES ('a');
+SELECT deleted FROM alkstore_deleted WHERE done;
+--> 3
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c|NULL|the result is missing: its history was deleted or turned off
+
+-- [child-results] a result is reported as missing if history was turned off before the ack
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c/tenant=a', 2), ('p', 1, 'c/tenant=a', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+--> 3
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('c/tenant=a', 2, 1, '20');
+INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('c/tenant=a', 3, 1, '1');
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', NULL);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 3, 1);
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c/tenant=a', 2, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c/tenant=a|NULL|the result is missing: its history was deleted or turned off
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> waiting|2|2|0
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1

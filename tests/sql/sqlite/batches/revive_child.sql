@@ -136,7 +136,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 1, 0);
 INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
 SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 --> 1|ready
@@ -144,7 +144,7 @@ SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 2, 0);
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 2);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
@@ -279,7 +279,7 @@ INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 3);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 2);
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 2, 0);
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 4) RETURNING queue;
 --> (no rows)
 SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore_batches ORDER BY 1;
@@ -371,7 +371,7 @@ INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
-INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 1, 0);
 INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
 INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('p', 1, 9);
 SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
@@ -440,3 +440,86 @@ SELECT total, succeeded FROM alkstore_batches;
 --> 2|2
 SELECT condition FROM alkstore_jobs WHERE job_id = 1;
 --> delayed
+
+-- [revive-child] a released parent waits for a revived child, and accepts its continuation
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> waiting|1|0|0
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> waiting
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> started|2|1|1
+
+-- [revive-child] a released parent waits for a child that was revived during its claim
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('p', 1, 1);
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> waiting
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+
+-- [revive-child] a released parent also waits for the delay of its release
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_release(queue, job_id, attempt, delay_s) VALUES ('p', 1, 1, 9);
+SELECT condition FROM alkstore_jobs WHERE job_id = 1;
+--> waiting
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> (no rows)
+UPDATE test_clock SET now = now + 9;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1

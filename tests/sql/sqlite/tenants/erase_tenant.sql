@@ -338,3 +338,42 @@ INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('alerts', 'w', 1);
 SELECT job_id FROM alkstore_claimed;
 --> (no rows)
+
+-- [erase-tenant] live, dead and recorded tasks lose a parent_queue of the tenant
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p/tenant=a"}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p\"/tenant=a"}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p/tenant=\u0061"}');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+--> 2
+--> 3
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 1, 1);
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1);
+INSERT INTO alkstore_erase_tenant(tenant) VALUES ('a');
+SELECT deleted FROM alkstore_deleted WHERE done;
+--> 0
+SELECT payload FROM alkstore_job_history ORDER BY job_id;
+--> {"task":"t"}
+--> NULL
+SELECT payload FROM alkstore_dead_jobs;
+--> {"task":"t"}
+SELECT payload FROM alkstore_jobs WHERE condition = 'processing';
+--> {"task":"t"}
+
+-- [erase-tenant] other uses of parent_queue are not changed
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p/tenant=b/tenant=a"}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p/tenant=\u0000"}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "parent_queue": "p/tenant=\ud800"}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"task":"t", "kwargs": {"n": 1, "parent_queue": "p/tenant=a"}}');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '{"n": 1, "parent_queue": "p/tenant=a"}');
+INSERT INTO alkstore_erase_tenant(tenant) VALUES ('a');
+SELECT deleted FROM alkstore_deleted WHERE done;
+--> 0
+SELECT payload FROM alkstore_jobs ORDER BY job_id;
+--> {"task":"t", "parent_queue": "p/tenant=b/tenant=a"}
+--> {"task":"t", "parent_queue": "p/tenant=\u0000"}
+--> {"task":"t", "parent_queue": "p/tenant=\ud800"}
+--> {"task":"t", "kwargs": {"n": 1, "parent_queue": "p/tenant=a"}}
+--> {"n": 1, "parent_queue": "p/tenant=a"}

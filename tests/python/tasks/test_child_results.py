@@ -1,0 +1,49 @@
+"""A parent gets the results of all its children, or learns which are missing."""
+
+from decimal import Decimal
+
+import pytest
+
+from alkstore.calls import Call
+from alkstore.tasks import current_job
+from alkstore.testing import drain
+
+MISSING = (None, "the result is missing: its history was deleted or turned off")
+
+
+def amount() -> Decimal:
+    return Decimal(100)
+
+
+@pytest.fixture
+def seen(engine_app):
+    """What a parent reads. One child has kept a result, and the other keeps none."""
+    seen = []
+    engine_app.history(keep_s=600)
+    tasks = [engine_app.task(amount, keep_result=True), engine_app.task(lambda: 1, name="plain")]
+
+    @engine_app.task(queue="totals")
+    def total():
+        seen.extend(child[2:] for child in current_job().child_results())
+
+    total.after(task.prepare() for task in tasks).enqueue()
+    drain(engine_app, queues=["default"])
+    return seen
+
+
+def test_a_result_keeps_its_type_after_the_period_of_the_history(engine_app, seen):
+    store = engine_app.store
+    prefix, past = ("__alkstore_", 0) if store._calls.SINGLE_WRITER else ("alkstore._", "'epoch'")
+    for table in ("attempt", "status"):
+        sql = f"UPDATE {prefix}{table} SET ended_at = {past}, prune_at = {past} RETURNING 1"
+        store._engine.execute(Call(sql, (), list))
+    store.queue("default").sweep_expired()
+    assert store.queue("default").get_status(3).state == "unknown"
+    drain(engine_app)
+    assert seen == [(Decimal(100), None)]
+
+
+def test_a_purged_result_has_an_error(engine_app, seen):
+    engine_app.store.queue("default").purge_history(0)
+    drain(engine_app)
+    assert seen == [MISSING]
