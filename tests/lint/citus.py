@@ -31,7 +31,7 @@ MOVED |= {"_batch", "_batch_tally", "_ended_batch", "_status"}
 
 # The parser has no catalog. Add a built-in function here if pg_proc.provolatile is 'i' for it.
 IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "width_bucket"}
-IMMUTABLE_BUILTINS |= {"make_interval", "to_timestamp"}
+IMMUTABLE_BUILTINS |= {"make_interval", "regexp_replace", "to_timestamp"}
 
 
 @dataclass

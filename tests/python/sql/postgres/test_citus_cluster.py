@@ -302,6 +302,33 @@ def test_progress_and_results_work_after_an_upgrade_from_0_13_0(cluster):
         assert site.sql("SELECT * FROM alkstore._status WHERE job_id <= 5") == []
 
 
+def test_the_results_of_children_are_kept_or_reported_as_missing(cluster):
+    with cluster.installed() as site, site.open("operator") as store:
+        parents, queue = store.queue("p/tenant=t"), store.queue("c")
+        queue.set_history(600)
+        payload = {"task": "t", "parent_queue": parents.name}
+        parents.add_children(parents.enqueue(0), "c", queue.enqueue_batch([payload] * 5))
+        purged, kept, unrecorded, dead, revived = queue.claim_batch("w", 5)
+        assert all(job.set_result(7) for job in (purged, kept, unrecorded))
+        purged.ack()
+        assert queue.purge_history(0) == 2
+        kept.ack()
+        queue.set_history(None)
+        assert all([unrecorded.ack(), dead.fail("e"), revived.fail("e")])
+        for table in ("_attempt", "_status"):
+            site.sql(f"UPDATE alkstore.{table} SET ended_at = 'epoch', prune_at = 'epoch'")
+        for pruned in (2, 0):
+            assert site.sql("SELECT pruned FROM alkstore.sweep_expired('c')") == [(pruned,)]
+        [parent] = parents.claim_batch("w", 1)
+        assert [child.result for child in parent.child_results()] == [None, 7, None]
+        parent.release()
+        queue.revive([revived.id])
+        assert parents.claim_batch("w", 1) == []
+        assert store.erase_tenant("t") == 1
+        rows = [*queue.get_history(kept.id), queue.get_job(dead.id), queue.get_job(revived.id)]
+        assert [row.payload for row in rows] == [{"task": "t"}] * 3
+
+
 def test_tenants_share_a_limit_and_can_be_inspected_and_erased(cluster):
     with cluster.installed() as site:
 
