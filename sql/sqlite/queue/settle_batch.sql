@@ -32,12 +32,12 @@ BEGIN
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
 END;
 
+-- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
 CREATE TRIGGER IF NOT EXISTS __alkstore_settle_batch_call INSTEAD OF INSERT ON alkstore_settle_batch
 WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL)
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
-  -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
