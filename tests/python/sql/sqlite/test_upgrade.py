@@ -515,3 +515,19 @@ def test_an_upgrade_counts_batches_and_rejoins_revived_children(
             (6, "started", "processing", 1, 0, 1, 0, 0),
             (8, "waiting", "waiting", 1, 1, 0, 0, 0),
         ]
+
+
+def test_an_upgrade_makes_a_released_parent_wait_for_its_revived_child(sqlite_path: Path) -> None:
+    with closing(connect(sqlite_path)) as connection:
+        connection.executescript(releases.installer("0.17.0", "sqlite"))
+        connection.executescript("""
+            INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', 1), ('q', 2);
+            INSERT INTO alkstore_add_children VALUES ('q', 1, 'q', 2);
+            INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+            INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q', 2, 1);
+            INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+            INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('q', 1, 1);
+            INSERT INTO alkstore_revive VALUES ('q', 2);""")
+        connection.executescript(installer("sqlite"))
+        conditions = connection.execute("SELECT condition FROM alkstore_jobs ORDER BY job_id")
+        assert conditions.fetchall() == [("waiting",), ("ready",)]
