@@ -93,6 +93,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/settle_batch.sql
 .read sql/sqlite/queue/cancel.sql
 .read sql/sqlite/batches/cancel_batch.sql
+.read sql/sqlite/batches/child_results.sql
 .read sql/sqlite/queue/reschedule.sql
 .read sql/sqlite/queue/replace_job.sql
 .read sql/sqlite/queue/debounce.sql
