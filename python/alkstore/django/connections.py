@@ -126,6 +126,19 @@ def driver_status(connection: Any) -> str:
     return "UNKNOWN"
 
 
+def check_task_writes() -> None:
+    """Raise if a task that ran in its caller's transaction has returned, but cannot commit."""
+    for connection in connections.all(initialized_only=True):
+        if connection.in_atomic_block and (
+            transaction.get_rollback(connection.alias) or driver_status(connection) == "INERROR"
+        ):
+            raise TransactionAborted(
+                f"the task's writes to database {connection.alias!r} were rolled back, because it "
+                "caught a database error or called set_rollback() inside its caller's transaction: "
+                "put the statement that can fail in its own atomic() block"
+            )
+
+
 def errors_by_code(vendor: str, tx: object) -> AbstractContextManager[None]:
     if vendor == SQLITE:
         return sqlite_errors.errors_by_code(tx)

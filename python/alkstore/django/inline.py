@@ -19,7 +19,7 @@ from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks
 from ..worker import Route
 from . import store
-from .connections import overwrite
+from .connections import check_task_writes, overwrite
 from .database import DjangoStore
 from .declarations import import_tasks_modules
 from .lifespans import project_lifespan
@@ -66,6 +66,7 @@ def run_here(find: Callable[..., Route], job: JobHandle[Any]) -> None:
         job._bind(_JobStore())
     with savepoints():
         route.handler(job)
+        check_task_writes()  # again, for middleware and hooks
 
 
 class _JobStore(DjangoStore):

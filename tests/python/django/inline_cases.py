@@ -2,12 +2,13 @@
 
 # ruff: noqa: PT009, PT027
 
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
 from unittest import mock
 
 from django.db import IntegrityError, connection, models, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
+from alkstore import TransactionAborted
 from alkstore.django.tasks import (
     continue_with,
     current_job,
@@ -75,6 +76,16 @@ def fan_out():
     continue_with([create.prepare("c")])
 
 
+@task
+def create_twice(how):
+    Group.objects.create(name="a")
+    with suppress(IntegrityError), transaction.atomic() if how == "atomic" else nullcontext():
+        if how == "sql":
+            connection.cursor().execute("INSERT INTO inline_cases_group (name) VALUES ('a')")
+        else:
+            Group.objects.create(name="a")
+
+
 class Shared:
     @classmethod
     def setUpClass(cls):
@@ -111,6 +122,23 @@ class Shared:
                 result = create.enqueue("a")
         self.assertEqual((result.status, result.attempts, len(dead)), ("FAILED", 2, 2))
         self.assertIs(result.errors[-1].exception_class, IntegrityError)
+
+    def test_a_task_succeeds_only_if_its_writes_are_kept(self):
+        cases = {"orm": False, "sql": connection.vendor == "sqlite", "atomic": True}
+        for how, is_kept in cases.items():
+            with self.subTest(how), backend(INLINE, RAISES=False), transaction.atomic():
+                status = create_twice.enqueue(how).status
+                rows, _ = Group.objects.all().delete()
+                self.assertEqual((status, rows), ("SUCCESSFUL", 1) if is_kept else ("FAILED", 0))
+
+    def test_rolled_back_writes_raise_in_the_caller(self):
+        for path in INLINE, "alkstore.django.tasks.AlkstoreBackend":
+            with backend(path), transaction.atomic():
+                with self.assertRaisesRegex(TransactionAborted, "its own atomic"):
+                    create_twice.enqueue("orm")
+                    run_tasks()
+                self.assertEqual(Group.objects.count(), 0)
+                transaction.set_rollback(True)
 
     @override_settings(ALKSTORE_HISTORY=60)
     def test_the_result_can_be_read_later(self):
