@@ -21,6 +21,7 @@ from typing import Any, TypeAlias
 
 from .calls import Call, Operation
 from .calls.arguments import Duration
+from .calls.known import remember
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
 from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
 from .engines.interface import Engine
@@ -123,13 +124,17 @@ class AsyncStore(StoreCalls[AsyncTx]):
 
         The transaction commits at the end of the block, and rolls back if the block raises. On
         SQLite it holds the write lock from the start, so a call without `tx` waits until it ends.
+        The methods of a `JobHandle` join it instead, if the same asyncio task awaits them.
 
         Raises:
             TransactionAborted: See `Store.transaction()`.
         """
         with DedicatedThread() as thread:
             async with enter_in_thread(thread, self._wrapped.transaction()) as tx:
-                yield AsyncTransaction(tx, partial(run_in_thread, thread))
+                awaited = AsyncTransaction(tx, partial(run_in_thread, thread))
+                if self._calls.SINGLE_WRITER:
+                    remember(awaited)
+                yield awaited
 
     async def close(self) -> None:
         """Wait for calls in progress, then close the connections. Closing again has no effect."""

@@ -23,6 +23,7 @@ from types import CoroutineType
 from typing import Any, Concatenate, Generic, ParamSpec, Protocol, TypeVar, cast, overload
 
 from . import Call, Calls, Operation
+from .known import tracked
 from .transaction import AsyncTx, SyncTx, Tx
 
 P = ParamSpec("P")
@@ -69,7 +70,8 @@ def call_method(describe: Callable[Concatenate[Any, P], Operation[T]]) -> CallMe
     def call(caller: HasStore[Any], *args: P.args, **kwargs: P.kwargs) -> Any:
         bound = partial(describe, caller, *args, **kwargs)
         if kwargs.get("tx") is None:
-            return caller._store._execute(bound)
+            # A job may join the caller's transaction, by calling `bound` with a `tx`.
+            return getattr(caller, "_execute_without_tx", caller._store._execute)(bound)
         return execute_in_tx(caller._store, bound)
 
     @wraps(describe)
@@ -108,8 +110,17 @@ class PendingBool:
 
 def execute_in_tx(store: CallExecutor[Any], describe: Callable[[], Operation[Any]]) -> Any:
     """Execute an operation that has a `tx`. An async store needs `execute_async` for that."""
+
+    def track() -> Operation[Any]:
+        work = describe()
+        return tracked(work, store._calls.SINGLE_WRITER) if isinstance(work, Call) else work
+
+    return execute_async(store, track) if is_async_store(store) else store._execute(track)
+
+
+def is_async_store(store: CallExecutor[Any]) -> bool:
     store_class: type = type(store)
-    return execute_async(store, describe) if _is_async(store_class) else store._execute(describe)
+    return _is_async(store_class)
 
 
 @cache

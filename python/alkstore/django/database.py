@@ -36,6 +36,8 @@ class DjangoStore(Store):
     Calls raise `ImproperlyConfigured` if the database is neither PostgreSQL nor SQLite.
     """
 
+    _has_own_connections = False
+
     def __init__(self) -> None:
         self._engines = {}
         self._closed = False

@@ -80,7 +80,10 @@ class _AwaitedStore:
 
     def __init__(self, store: Any) -> None:
         self._sync_store = store._sync_store
-        self._execute = sync_to_async(store._execute)
+        self._execute_in_thread = sync_to_async(store._execute)
+
+    async def _execute(self, describe: Callable[[], Any]) -> Any:
+        return await self._execute_in_thread(describe)
 
     def __getattr__(self, name: str) -> Any:
         return getattr(self._sync_store, name)

@@ -70,6 +70,8 @@ class Engine(Session):
 class BaseStore(CallExecutor[Tx]):
     """The internal interface that the sync and async stores share."""
 
+    _has_own_connections = True  # False if every call runs on the caller's connection
+
     @property
     def _store(self) -> BaseStore[Tx]:
         return self  # the store's own methods execute calls too

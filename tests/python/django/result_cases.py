@@ -115,6 +115,11 @@ def report_progress():
 @task
 def progress_after_ack():
     with transaction.atomic():
+        assert current_job().set_progress(1, tx=connection)
+        assert current_job().set_progress(2)
+        transaction.set_rollback(True)
+    assert current_job().progress is None
+    with transaction.atomic():
         assert current_job().ack(tx=connection)
         assert not current_job().set_progress(1)
 

@@ -24,9 +24,13 @@ def joined(store: Store, tx: Any, caller: Caller) -> Iterator[Store]:
     engine = _JoinedEngine(store, tx, caller)
     try:
         can_join = allows_savepoints(engine.calls, engine.execute)
-        yield Store(lambda: cast(Any, engine)) if can_join else store
+        yield _JoinedStore(lambda: cast(Any, engine)) if can_join else store
     finally:
         engine.has_ended = True
+
+
+class _JoinedStore(Store):
+    _has_own_connections = False
 
 
 class _JoinedEngine:

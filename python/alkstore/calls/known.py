@@ -1,0 +1,126 @@
+"""Remembers the transactions that a thread or asyncio task has opened, or passed as `tx`.
+
+engines/joining.py uses them, so that a job's methods do not wait for the caller's own locks.
+"""
+
+from __future__ import annotations
+
+import gc
+import re
+import sqlite3
+import sys
+import weakref
+from collections.abc import Callable
+from contextvars import ContextVar
+from functools import partial
+from threading import get_ident
+from typing import Any, TypeVar
+
+from . import Call, Rows, Script, value
+
+T = TypeVar("T")
+
+_MAX_KNOWN = 4  # a task rarely has more than one transaction open
+
+# Matches the PostgreSQL calls that take a claim, all of which lock the job's row.
+locks_job = re.compile(
+    r"SELECT alkstore\.\w+\(queue => \$1::text, job_id => \$2::bigint, attempt => [^()]*\)"
+).fullmatch
+
+# Like a row lock, a local setting ends with its transaction or with the rollback of a savepoint.
+_MARK = ", txid_current(), set_config('alkstore_client.locked_job', 'on', true)"
+IS_MARKED = Call("SELECT current_setting('alkstore_client.locked_job', true) = 'on'", (), value)
+
+
+class Known:
+    """A connection, session or transaction. It may have ended or been closed since."""
+
+    def __init__(self, tx: object) -> None:
+        self.tx = _reference(tx)
+        self.owner = _owner()
+        # PostgreSQL only: the latest transaction that locked jobs, and their IDs.
+        self.xid = 0
+        self.job_ids: set[int] = set()
+
+
+_known: ContextVar[tuple[Known, ...]] = ContextVar("alkstore.transactions", default=())
+
+
+def known_transactions() -> list[Known]:
+    """Leaves out those of a copied context, which another thread or task may be using."""
+    return [each for each in _known.get() if each.owner == _owner() and each.tx() is not None]
+
+
+def remember(tx: object) -> Known:
+    for each in _known.get():
+        if each.tx() is tx and each.owner == _owner():
+            return each
+    _known.set((new := Known(tx), *known_transactions())[:_MAX_KNOWN])
+    return new
+
+
+def tracked(call: Call[T], is_sqlite: bool) -> Call[T]:
+    """Remember the call's `tx` if it can block a job's methods, and return the call to execute."""
+    if call.tx is None:
+        return call
+    if is_sqlite:
+        remember(call.tx)
+        return call
+    if call.script:
+        return call._replace(script=partial(_marked_script, call.script, call.tx))
+    return _marked(call, call.tx)
+
+
+def _marked_script(start: Callable[[], Script[T]], tx: object) -> Script[T]:
+    script = start()
+    try:
+        call = next(script)
+        while True:
+            try:
+                reply = yield _marked(call, tx)
+            except BaseException as error:
+                call = script.throw(error)
+            else:
+                call = script.send(reply)
+    except StopIteration as end:
+        result: T = end.value
+        return result
+
+
+def _marked(call: Call[T], tx: object) -> Call[T]:
+    """Make a call that locks a job also identify its transaction, in the same statement."""
+    if not locks_job(call.sql):
+        return call
+    known = remember(tx)
+
+    def read(rows: Rows) -> T:
+        [(result, xid, _)] = rows
+        if xid != known.xid:
+            known.xid, known.job_ids = xid, set()
+        known.job_ids.add(call.values[1])
+        return call.read([(result,)])
+
+    return call._replace(sql=call.sql + _MARK, read=read)
+
+
+def _owner() -> int:
+    # `import alkstore` does not load asyncio, and another thread may be loading it now.
+    get_loop = getattr(asyncio := sys.modules.get("asyncio"), "_get_running_loop", None)
+    return id(asyncio.current_task()) if asyncio and get_loop and get_loop() else get_ident()
+
+
+def _reference(tx: object) -> Callable[[], Any]:
+    """Refer to a connection without keeping it, and its locks, after the caller has dropped it."""
+    if type(tx) is sqlite3.Connection:
+        # It does not support weak references, but its statement cache does, and wraps it.
+        for part in gc.get_referents(tx):
+            if getattr(part, "__wrapped__", None) is tx:
+                cache = weakref.ref(part)
+                break
+        else:
+            return lambda: None
+        return lambda: getattr(cache(), "__wrapped__", None)
+    try:
+        return weakref.ref(tx)
+    except TypeError:  # a Transaction or the proxy of an asyncpg pool, which owns no connection
+        return lambda: tx

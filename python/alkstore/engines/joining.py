@@ -1,0 +1,148 @@
+"""Runs a job's call without `tx` in the caller's own transaction, if that would block the call.
+
+Any other call must commit by itself, so a transaction is joined only while it holds the lock: the
+job's row on PostgreSQL, or the write lock on SQLite.
+
+The coroutines here also serve sync stores, for which they never suspend.
+"""
+
+from __future__ import annotations
+
+import os
+import sqlite3
+import sys
+from collections.abc import Callable
+from contextlib import closing, suppress
+from inspect import isawaitable
+from typing import Any
+
+from ..calls import Call, Operation, value
+from ..calls.known import IS_MARKED, known_transactions
+from ..calls.methods import execute_in_tx, is_async_store
+from ..calls.transaction import AsyncTransaction, Transaction
+from ..errors import Busy
+from .adapters import SQLITE, _is_async
+
+_IS_OPEN = "SELECT NOT txid_visible_in_snapshot($1::bigint, txid_current_snapshot())"
+_FILE = Call("SELECT CAST(file AS BLOB) FROM pragma_database_list WHERE name = 'main'", (), value)
+
+
+def execute_for_job(store: Any, job_id: int, describe: Callable[..., Operation[Any]]) -> Any:
+    """Execute the operation that `describe(tx=...)` returns. Await this on an async store."""
+    coroutine = _execute_for_job(store, job_id, describe)
+    if is_async_store(store):
+        return coroutine
+    try:
+        coroutine.send(None)
+    except StopIteration as end:
+        return end.value
+
+
+async def _execute_for_job(store: Any, job_id: int, describe: Callable[..., Operation[Any]]) -> Any:
+    is_sqlite, tx = store._calls.SINGLE_WRITER, None
+    if store._sync_store._has_own_connections:
+        tx = await (_holder_of_file(store) if is_sqlite else _holder_of_job(store, job_id))
+    if tx is not None:
+        return await _execute_in(store, tx, describe(tx=tx))
+    try:
+        result = store._execute(describe)
+        return await result if is_async_store(store) else result
+    except Busy as error:
+        if is_sqlite:
+            error.add_note(
+                "if your own open transaction has written to the database, pass it to the job's "
+                "method as tx=, or call the method after the commit"
+            )
+        raise
+
+
+async def _holder_of_job(store: Any, job_id: int) -> Any:
+    for known in known_transactions():
+        if job_id not in known.job_ids or not _can_use(store, tx := known.tx()):
+            continue
+        # Ask on another connection first, because a pool may have given this one to someone else.
+        # A Transaction knows whether it has ended, and may have the store's last connection.
+        is_own = isinstance(tx, Transaction | AsyncTransaction)
+        if is_own or await _is_open(store, known.xid):
+            with suppress(Exception):  # it has ended or failed
+                if await _execute_in(store, tx, IS_MARKED.within(tx)):
+                    return tx
+        else:
+            known.job_ids.clear()
+    return None
+
+
+async def _is_open(store: Any, xid: int) -> Any:
+    return await _result(store._execute(lambda: Call(_IS_OPEN, (xid,), value)))
+
+
+async def _holder_of_file(store: Any) -> Any:
+    candidates = [known.tx() for known in known_transactions()]
+    django = getattr(sys.modules.get("django.db"), "connections", None)
+    if django and not is_async_store(store) and sys.modules["django.conf"].settings.configured:
+        with suppress(TypeError):  # before Django 4.1
+            used = django.all(initialized_only=True)
+            candidates += [each for each in used if each.vendor == SQLITE]
+    for tx in candidates:
+        with suppress(Exception):  # it has ended or is closed
+            if _can_use(store, tx) and await _is_writing(driver := await _driver(tx)):
+                engine = store._sync_store._engine
+                if driver is engine._connection:
+                    return tx
+                if os.path.samefile(await _execute_in(store, tx, _FILE.within(tx)), engine.path):
+                    return tx
+    return None
+
+
+async def _driver(tx: Any) -> Any:
+    """Return the sqlite3 or aiosqlite connection, or None. This never begins a transaction."""
+    if isinstance(tx, AsyncTransaction):
+        tx = tx._transaction
+    if isinstance(tx, Transaction) or hasattr(tx, "vendor"):
+        return tx.connection
+    if hasattr(tx, "session_factory"):  # SQLAlchemy's scoped_session
+        tx = tx()
+    if not callable(tx.in_transaction):
+        return tx
+    if not tx.in_transaction():
+        return None
+    connection = await _result(tx.connection()) if hasattr(tx, "get_bind") else tx
+    return getattr(connection, "sync_connection", connection).connection.driver_connection
+
+
+class _BackupStopped(Exception):
+    """Carries the status of a backup's first step."""
+
+
+async def _is_writing(driver: Any) -> bool:
+    """Python lacks sqlite3_txn_state(), but SQLite refuses a backup from a writing connection."""
+
+    def stop(status: int, *_: int) -> None:
+        raise _BackupStopped(status)
+
+    if driver is not None and driver.in_transaction:
+        with closing(sqlite3.connect(":memory:", check_same_thread=False)) as scratch:
+            try:
+                await _result(driver.backup(scratch, pages=1, progress=stop))
+            except _BackupStopped as stopped:
+                return stopped.args[0] in (sqlite3.SQLITE_BUSY, sqlite3.SQLITE_LOCKED)
+    return False
+
+
+def _is_async_tx(tx: object) -> bool:
+    return isinstance(tx, AsyncTransaction) or _is_async(tx)
+
+
+def _can_use(store: Any, tx: object) -> bool:
+    return is_async_store(store) or not _is_async_tx(tx)
+
+
+async def _execute_in(store: Any, tx: object, operation: Operation[Any]) -> Any:
+    """An async task can also have a sync transaction, which belongs to the loop's thread."""
+    if _is_async_tx(tx):
+        return await execute_in_tx(store, lambda: operation)
+    return execute_in_tx(store._sync_store, lambda: operation)
+
+
+async def _result(result: Any) -> Any:
+    return await result if isawaitable(result) else result
