@@ -7,10 +7,10 @@ from __future__ import annotations
 
 import gc
 import re
-import sqlite3
 import sys
 import weakref
 from collections.abc import Callable
+from contextlib import suppress
 from contextvars import ContextVar
 from functools import partial
 from threading import get_ident
@@ -111,16 +111,10 @@ def _owner() -> int:
 
 def _reference(tx: object) -> Callable[[], Any]:
     """Refer to a connection without keeping it, and its locks, after the caller has dropped it."""
-    if type(tx) is sqlite3.Connection:
-        # It does not support weak references, but its statement cache does, and wraps it.
-        for part in gc.get_referents(tx):
-            if getattr(part, "__wrapped__", None) is tx:
-                cache = weakref.ref(part)
-                break
-        else:
-            return lambda: None
-        return lambda: getattr(cache(), "__wrapped__", None)
-    try:
+    with suppress(TypeError):
         return weakref.ref(tx)
-    except TypeError:  # a Transaction or the proxy of an asyncpg pool, which owns no connection
-        return lambda: tx
+    # A sqlite3 connection allows no weak reference, but its statement cache does, and wraps it.
+    caches = (part for part in gc.get_referents(tx) if getattr(part, "__wrapped__", None) is tx)
+    if cache := next(map(weakref.ref, caches), None):
+        return lambda: getattr(cache(), "__wrapped__", None)
+    return lambda: tx  # a Transaction or the proxy of an asyncpg pool, which owns no connection

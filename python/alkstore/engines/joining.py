@@ -50,8 +50,8 @@ async def _execute_for_job(store: Any, job_id: int, describe: Callable[..., Oper
     except Busy as error:
         if is_sqlite:
             error.add_note(
-                "if your own open transaction has written to the database, pass it to the job's "
-                "method as tx=, or call the method after the commit"
+                "If your own open transaction has written to the database, pass it to the job's "
+                "method as tx=, or call the method after the commit."
             )
         raise
 
