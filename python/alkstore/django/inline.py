@@ -66,7 +66,7 @@ def run_here(find: Callable[..., Route], job: JobHandle[Any]) -> None:
         job._bind(_JobStore())
     with savepoints():
         route.handler(job)
-        check_task_writes()  # again, for middleware and hooks
+        check_task_writes()
 
 
 class _JobStore(DjangoStore):
