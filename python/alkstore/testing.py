@@ -39,7 +39,7 @@ from .loops import new_event_loop, replaces_default_loop
 from .queue_base import QueueBase
 from .store import Store
 from .target import Target
-from .taskcore.inline.direct import await_handler, claim_ignoring_limits, settle_failure
+from .taskcore.inline.direct import await_handler, claim_ignoring_limits, settle
 from .worker.handlers import HandlerLookup, Routes
 from .worker.lifespan import Lifespan, LifespanScope
 from .worker.outcomes import Fail, Retry, Snooze
@@ -390,7 +390,7 @@ class _Jobs:
         try:
             yield
         except BaseException as error:
-            is_retried = settle_failure(self._store, job, error, self.lifespan)
+            is_retried = settle(self._store, job, error, self.lifespan)
             if isinstance(error, Snooze):
                 self._snoozed.add((job.queue, job.id))
             elif not isinstance(error, Retry | Fail):
@@ -398,7 +398,7 @@ class _Jobs:
                 if not (runs_again and isinstance(error, Exception)):
                     raise
         else:
-            self._execute(lambda: job._call("ack"))
+            settle(self._store, job, None, self.lifespan)
 
     def close(self) -> None:
         while self._set_aside:

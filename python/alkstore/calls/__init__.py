@@ -42,6 +42,14 @@ Settlement: TypeAlias = tuple[int, int, str, str | None, int | None]  # a row of
 Settlements: TypeAlias = Mapping[str, Sequence[Settlement]]  # by queue
 
 
+class Result(NamedTuple):
+    """The arguments of the `set_result` call that precedes an ack."""
+
+    text: str | None
+    error: str | None = None
+    late_error: str | None = None  # stored instead if the handler's own ack has committed
+
+
 class CheckIn(NamedTuple):
     """A worker's report on one queue. It counts the attempts that ended since the last report."""
 
@@ -300,6 +308,8 @@ class Round(NamedTuple):
     request: int | None = None
     meanwhile: Callable[[], None] | None = None  # see `Call`; only PostgreSQL calls it
     claim_call: str = "claim_with_capacity"  # or claim_with_key_prefetch
+    # Further acks, by queue. Each is made only if its result is accepted.
+    results: Mapping[str, Mapping[Claim, Result]] = {}
 
 
 class RoundResult(NamedTuple):

@@ -13,7 +13,7 @@ from math import inf
 from operator import attrgetter
 from typing import Any, NamedTuple
 
-from ..calls import FETCH_BYTES, Claim, Round, Rows, Settlements, run_script
+from ..calls import FETCH_BYTES, Claim, Round, Rows, run_script
 from ..calls.arguments import may_have_tenants, split_tenant
 from ..calls.postgres import has_work
 from ..calls.reserved import NOTICE_TENANT
@@ -303,7 +303,7 @@ class Claimers:
         A transient error is logged, starts a backoff and returns no jobs.
         """
         try:
-            return self.jobs(self.request(session, {claimer: (n, n)}, {}, idle=True))
+            return self.jobs(self.request(session, {claimer: (n, n)}, Round({}), idle=True))
         except Exception as error:
             if is_permanent(error):
                 raise
@@ -313,7 +313,7 @@ class Claimers:
         self,
         session: Session,
         shares: Mapping[Claimer, tuple[int, int]],
-        outcomes: Settlements,
+        outcomes: Round,
         idle: bool = False,
         meanwhile: Callable[[], None] | None = None,
     ) -> Reply:
@@ -327,13 +327,12 @@ class Claimers:
         self._request += 1
         self._requested_at = requested_at = time.monotonic()
         self._unanswered.update(dict.fromkeys(wanted, self._request))
-        work = self._round(
-            outcomes, wanted, self._worker_id, idle, self._instance, self._request, meanwhile
-        )
+        sender = self._worker_id, idle, self._instance, self._request
+        work = self._round(outcomes.outcomes, wanted, *sender, meanwhile, results=outcomes.results)
         try:
             rows, stopped_by, unsettled = session.run_round(work)
         except Exception as error:
-            self._record_error(list(shares), error, is_cause=len(shares) == 1 and not outcomes)
+            self._record_error(list(shares), error, is_cause=len(shares) == 1 and not work.outcomes)
             raise
         took_s = time.monotonic() - requested_at
         self.unproven.difference_update(shares)

@@ -6,13 +6,14 @@ import logging
 import threading
 import time
 from collections.abc import Mapping
+from contextlib import suppress
 from math import inf
 
-from ..calls import Claim, Round
+from ..calls import FETCH_BYTES, Claim
 from ..consume.claimed_job import ClaimedJob, independent_parts
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
-from .outcomes import Outcome, encode
+from .outcomes import Outcome, encode, send_without_result
 
 log = logging.getLogger("alkstore")
 
@@ -36,12 +37,15 @@ class Completer:
         self._sending: list[Outcome] = []
         self._deferred: list[Outcome] = []  # locked or failed, and waiting for their `resend_at`
         self._due_at = inf
+        self._result_bytes = 0  # of the pending outcomes
 
     def add(self, outcome: Outcome) -> bool:
         """Buffer an outcome. Return True if it starts a new batch, so a flush is due earlier."""
         outcome.claimed.record_outcome(outcome.call)
         with self._lock:
             self._pending.append(outcome)
+            if outcome.result:
+                self._result_bytes += len(outcome.result.text or "")
             due_at = time.monotonic() + _BATCH_WINDOW_S
             starts_batch = due_at < self._due_at
             if starts_batch:
@@ -60,15 +64,27 @@ class Completer:
     def has_pending(self) -> bool:
         return bool(self._pending)
 
+    def is_full(self) -> bool:
+        """True if the pending results are too large for one round, so that claims must wait."""
+        return self._result_bytes > FETCH_BYTES
+
+    def is_in_outage(self) -> bool:
+        """True while outcomes wait for the database. Behind a router, other shards may be up."""
+        if not self._deferred or self._engine.is_router:
+            return False
+        return any(o.has_failed and not o.claimed.lost for o in self._deferred)
+
     def must_flush(self) -> bool:
-        """True if a failed outcome is due. It must not share a round with claims."""
-        return any(o.has_failed and o.resend_at <= time.monotonic() for o in self._deferred)
+        """True if outcomes are due that must not share a round with claims, such as failed ones."""
+        return self.is_full() or any(
+            o.has_failed and o.resend_at <= time.monotonic() for o in self._deferred
+        )
 
     def take(self, *, failed_too: bool = False, due_by: float | None = None) -> list[Outcome]:
         """Return the outcomes that are due, for one round. Follow with sent() or failed()."""
         due_by = due_by or time.monotonic()
         with self._lock:
-            self._sending, self._pending = self._pending, []
+            self._sending, self._pending, self._result_bytes = self._pending, [], 0
             deferred, self._deferred = self._deferred, []
             for outcome in deferred:
                 is_due = outcome.resend_at <= due_by and (failed_too or not outcome.has_failed)
@@ -116,19 +132,30 @@ class Completer:
 
     def _send(self, session: Session, batch: list[Outcome]) -> None:
         """Send a batch in one round. If the error may concern only a part, send the others."""
-        outcomes = encode(batch)
+        work, halves = encode(batch), [batch[: len(batch) // 2], batch[len(batch) // 2 :]]
+        if work.results and sum(len(o.result.text or "") for o in batch if o.result) > FETCH_BYTES:
+            for half in halves:
+                self._send(session, half)
+            return None
         try:
-            self.sent(batch, session.run_round(Round(outcomes)).unsettled)
+            unsettled = session.run_round(work).unsettled
         except StoreClosed:
             raise
         except Exception as error:
             is_transient, first = isinstance(error, Busy | Unavailable), batch[0]
+            is_refused = not is_transient or any(map(_has_stuck_result, batch))
             groups = independent_parts(self._engine, [o.claimed for o in batch], error)
             if len(groups) > 1:
                 parts = [[o for o in batch if o.claimed in group] for group in map(set, groups)]
-            elif len(batch) > 1 and not is_transient:
-                parts = [batch[: len(batch) // 2], batch[len(batch) // 2 :]]
+            elif len(batch) > 1 and is_refused:
+                parts = halves
             else:
+                if is_refused and first.result:
+                    with suppress(Exception):  # then the result was not the cause, and is kept
+                        reply = send_without_result(
+                            first, error, lambda outcome: session.run_round(encode([outcome]))
+                        )
+                        return self.sent(batch, reply.unsettled)
                 first.claimed.lost |= not is_transient  # it may never succeed, so let it expire
                 self._engine.log_throttled(
                     "queue %r: %s failed: %s; sending it again",
@@ -137,11 +164,13 @@ class Completer:
                     error,
                 )
                 self.failed(batch, error)
-                return
+                return None
             for outcome in batch:  # a router cannot roll back what a shard has done
                 outcome.maybe_sent |= self._engine.is_router
             for part in parts:
                 self._send(session, part)
+        else:
+            self.sent(batch, unsettled)
 
     def _defer(self, outcome: Outcome, has_failed: bool) -> None:
         outcome.has_failed = has_failed
@@ -150,6 +179,13 @@ class Completer:
         with self._lock:
             self._deferred.append(outcome)
             self._due_at = min(self._due_at, outcome.resend_at)
+
+
+def _has_stuck_result(outcome: Outcome) -> bool:
+    """True if a result has failed for a whole lease while heartbeats have succeeded."""
+    claimed = outcome.claimed
+    is_renewed = claimed.returned_at + claimed.visibility_s < time.monotonic() < claimed.deadline
+    return bool(outcome.result and outcome.has_failed and is_renewed)
 
 
 def _log_unsent(outcome: Outcome) -> None:

@@ -177,7 +177,9 @@ class Dispatcher:
         # Prefetching for any queue would leave no idle handler for a job that needs one.
         capacity = self._in_flight.capacity(may_prefetch=not any(c.needs_handler(now) for c in due))
         # A full worker makes no claim that could show that an error has passed.
-        self._health.claims_succeed = not (capacity and self._claimers.unproven)
+        self._health.claims_succeed = not (
+            (capacity and self._claimers.unproven) or self._completer.is_in_outage()
+        )
         if not (capacity and due):
             claim_in_s = self._claimers.due_in_s() if capacity and not self._rounds.paused else inf
         elif not (claim_in_s := self._rounds.run(session, due, capacity)):
@@ -465,6 +467,7 @@ class Rounds:
             and self._in_flight.finishes_during_claim(reply.jobs, reply.payload_bytes)
             and time.monotonic() < ends_at
             and not (self._shutdown.is_requested() or self._delivery_error)
+            and not self._completer.is_full()
         ):
             due, now = self.due(), time.monotonic()
             if not any(claimer.has_backlog for claimer in due) or any(

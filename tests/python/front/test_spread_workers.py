@@ -298,3 +298,25 @@ def test_django_serves_the_tenants_of_the_shards_that_are_up(
     with outage(shards[0]):
         python("-c", DJANGO, settings, TENANTS[1])
     assert rows(pg_url, "SELECT state FROM alkstore.jobs") == 3 * [("dead",)]
+
+
+@either_shard
+def test_a_result_for_a_failed_shard_does_not_hold_the_handler(
+    pg_url: str, shards: list[str], down: int
+) -> None:
+    shop, is_down = Shop(pg_url), threading.Event()
+    healthy = shop.work.using(tenant=TENANTS[1 - down])
+
+    @shop.app.task(name="stranded", queue="b", keep_result=True)
+    def stranded() -> bool:
+        shop.ran.append("stranded")
+        return is_down.wait(60)
+
+    with shop.serving():
+        job_id = stranded.using(tenant=TENANTS[down]).enqueue()
+        until(lambda: shop.ran)
+        with outage(shards[down]):
+            is_down.set()
+            assert healthy.wait(healthy.enqueue("up"), timeout_s=60).result == "up"
+        assert stranded.wait(job_id, timeout_s=60).result is True
+    assert shop.ran == ["stranded", "up"]

@@ -76,7 +76,8 @@ class Gate:
 
 def outcomes_of(work: Round) -> list[str]:
     """Return the name of each outcome that a round sends."""
-    return [each[2] for settlements in work.outcomes.values() for each in settlements]
+    acks = ["ack" for results in work.results.values() for _ in results]
+    return [each[2] for settlements in work.outcomes.values() for each in settlements] + acks
 
 
 class Calls:

@@ -1,10 +1,12 @@
-"""A worker does not ack a job after the task's own ack was rejected."""
+"""A worker does not ack a job after the task's own ack, checkpoint or result was rejected."""
 
 import subprocess
 import sys
 
 import pytest
 
+from alkstore import Worker
+from alkstore.testing import drain
 from tests.python.helpers.clock import Clock
 
 # Setting the clock back makes the claim valid again, as a heartbeat with a slow commit does.
@@ -42,3 +44,19 @@ def test_a_job_runs_again_if_its_continuation_was_rejected(installed_target, tmp
     (tmp_path / "shop.py").write_text(SCRIPT)
     command = [sys.executable, tmp_path / "shop.py", installed_target, option]
     assert subprocess.check_output(command, text=True, timeout=120).split() == ["0", "1", "second"]
+
+
+@pytest.mark.parametrize("run", [drain, lambda *args: Worker(*args, burst=True).run()])
+@pytest.mark.parametrize("method", ["set_progress", "set_result", "heartbeat"])
+def test_a_job_runs_again_after_any_rejected_call(store, clock, method, run):
+    queue, replies = store.queue("q", backoff_base_s=0), []
+    queue.set_history(600)
+    queue.enqueue(1)
+
+    def handle(job):
+        clock.advance(late_s := 0 if replies else 301)
+        replies.append(getattr(job, method)(60))
+        clock.advance(-late_s)
+
+    run(store, {"q": handle})
+    assert replies == [False, True]

@@ -12,7 +12,7 @@ from decimal import Decimal
 
 import pytest
 
-from alkstore import AlkstoreError, Busy, Counts, InvalidOption, InvalidPayload, RawJson, Retry
+from alkstore import AlkstoreError, Counts, InvalidOption, InvalidPayload, RawJson, Retry
 from alkstore.taskcore.execution.results import MAX_RESULT_BYTES, AttemptResult
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain
@@ -83,31 +83,6 @@ def test_a_result_of_another_type_is_reported_to_the_reader(app):
     assert "cannot be restored" in status.result_error
 
 
-@pytest.mark.parametrize("function", [bill, abill])
-@pytest.mark.parametrize(
-    ("errors", "result", "reason"),
-    [
-        ([Busy("locked")], INVOICE, None),
-        ([OSError("refused")], None, "the result cannot be stored: refused"),
-        ([Busy("locked")] * 100, None, None),
-    ],
-)
-def test_a_failure_to_store_does_not_fail_the_job(
-    store, clock, target, monkeypatch, function, errors, result, reason
-):
-    errors, call = [*errors], AttemptResult._call
-
-    def failing(self, job):
-        if errors:
-            raise errors.pop()
-        return call(self, job)
-
-    monkeypatch.setattr(AttemptResult, "_call", failing)
-    with closing(App(target)) as app:
-        status = run(app, keeping(app, function, visibility_timeout_s=1 if errors[1:] else 60))
-    assert (status.result, status.result_error) == (result, reason)
-
-
 def test_history_that_is_turned_off_during_the_task_is_logged(engine_app, caplog):
     task = keeping(engine_app, lambda: engine_app.store.queue("default").set_history(None))
     job_id = task.enqueue()
@@ -117,21 +92,19 @@ def test_history_that_is_turned_off_during_the_task_is_logged(engine_app, caplog
 
 
 SLOW_TO_STORE = """
-import asyncio, time
-from alkstore import Busy
+import time
 from alkstore.taskcore.execution.results import AttemptResult
 from alkstore.tasks import App
 
 app = App({target!r})
 app.history(keep_s=600)
-original = AttemptResult._call
+original = AttemptResult.encode
 
-def slow(self, job):
-    if time.monotonic() < vars(self).setdefault("until", time.monotonic() + 2.5):
-        raise Busy("locked")
-    return original(self, job)
+def slow(self, value):
+    time.sleep(2.5)
+    return original(self, value)
 
-AttemptResult._call = slow
+AttemptResult.encode = slow
 
 @app.task(keep_result=True, timeout_s=1)
 def plain() -> set[int]:
@@ -148,7 +121,7 @@ async def awaited() -> set[int]:
 def test_storing_does_not_count_toward_the_time_limit(tmp_path, monkeypatch, options):
     (tmp_path / "slow_to_store.py").write_text(SLOW_TO_STORE.format(target=f"{tmp_path}/app.db"))
     monkeypatch.syspath_prepend(tmp_path)
-    monkeypatch.setattr(AttemptResult, "_call", AttemptResult._call)  # undoes the module's change
+    monkeypatch.setattr(AttemptResult, "encode", AttemptResult.encode)  # the module changes it
     sys.modules.pop("slow_to_store", None)
     module = importlib.import_module("slow_to_store")
     with closing(module.app) as app:
@@ -199,10 +172,36 @@ def test_a_task_that_acks_sets_its_result_first(engine_app, caplog, continues):
     task = keeping(engine_app, settle)
     assert run(engine_app, task, True, True).result == INVOICE
     assert run(engine_app, task, True, False).result == INVOICE
-    assert run(engine_app, task, False, False).result is None
+    assert run(engine_app, task, False, False).result_error is None
     assert "not kept" not in caplog.text
-    assert run(engine_app, task, False, True).result is None
+    late = run(engine_app, task, False, True)
+    assert (late.result, late.error) == (None, None)
+    assert "ack(result=...)" in late.result_error
     assert "call current_job().set_result() before" in caplog.text
+
+
+@pytest.mark.parametrize("start", [drain, lambda app: app.worker(burst=True).run()])
+def test_an_ack_carries_its_result(engine_app, start, caplog):
+    def plain(passes: bool, commits: bool = True) -> Invoice | None:
+        with suppress(KeyError), engine_app.store.transaction() as tx:
+            assert current_job().ack(tx=tx, result=INVOICE if passes else None)
+            if not commits:
+                raise KeyError
+        return None if passes else INVOICE
+
+    async def awaited() -> Invoice:
+        assert await current_job().ack(result=INVOICE)
+        assert not await current_job().ack(result=INVOICE)
+        return INVOICE
+
+    task = keeping(engine_app, plain)
+    ids = [keeping(engine_app, awaited).enqueue(), task.enqueue(True)]
+    ids += task.enqueue(False, False), task.enqueue(True, False), task.enqueue(False)
+    start(engine_app)
+    statuses = [task.get_status(each) for each in ids]
+    assert [each.result for each in statuses] == [INVOICE] * 3 + [None] * 2
+    assert [bool(each.result_error) for each in statuses] == [False] * 4 + [True]
+    assert "AssertionError" not in caplog.text
 
 
 def test_a_result_survives_an_ack_that_was_rolled_back(engine_app):

@@ -11,6 +11,7 @@ import pytest
 
 import alkstore
 from alkstore import Worker
+from alkstore.calls import Round
 from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.consume import claimers
 from alkstore.consume.claimers import Claimers
@@ -219,7 +220,7 @@ def test_the_work_of_a_round_does_not_grow_with_the_due_or_waiting_tenants(local
             stack.callback(sys.settrace, sys.gettrace())
             sys.settrace(trace)
             for _ in range(20):
-                state.request(session, divide(10, 10, state.due(), 0), {})
+                state.request(session, divide(10, 10, state.due(), 0), Round({}))
                 state.defer()
                 state.due_in_s()
         return len(events)

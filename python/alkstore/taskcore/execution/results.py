@@ -2,23 +2,19 @@
 
 from __future__ import annotations
 
-import asyncio
 import json
 import logging
-import time
-from collections.abc import Generator, Mapping
+from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
-from functools import partial
-from typing import Any, Protocol, TypeVar, cast
+from typing import Any, Protocol, TypeVar
 
-from ...calls import Call, Calls, Script
+from ...calls import Call, Calls, Result, Script
 from ...calls.arguments import error_text, is_storable
 from ...calls.rows import decode_payload
 from ...calls.sqlite import blob_text
 from ...calls.status import ChildResult, Status, child_payloads
-from ...engines.retries import Backoff
-from ...errors import Busy, InvalidPayload, Unavailable
+from ...errors import InvalidPayload
 from ...job import JobHandle
 from .attempts import log, name_in
 
@@ -54,13 +50,11 @@ class AttemptResult:
     It does not refer to the handle, because the cycle would keep the payload in memory.
     """
 
-    _error: Exception  # of the latest call that failed
-
     def __init__(self, task: str, codec: ResultCodec, job: JobHandle[Any]) -> None:
         self._label = f"task {task} (job {job.id}, attempt {job.counted_attempt})"
         self._codec = codec
         self._latest: tuple[str | None, str | None] | None = None
-        self._is_unsent = self._is_new = False
+        self._is_unsent = False
         job._state.encode_result = self.encode
 
     def encode(self, value: Any) -> tuple[str | None, str | None]:
@@ -83,61 +77,19 @@ class AttemptResult:
         self._value, self._is_unsent = value, True
 
     def store(self, job: JobHandle[Any]) -> None:
-        """Store the return value. Call this after the middleware, which may hold a transaction."""
-        for pause_s in self._pauses(job):
-            time.sleep(pause_s)
-            try:
-                self._sent(job, self._send(job))
-            except Exception as error:
-                self._error = error
-
-    async def astore(self, job: JobHandle[Any]) -> None:
-        for pause_s in self._pauses(job):
-            await asyncio.sleep(pause_s)
-            try:
-                self._sent(job, await job._store._execute(partial(self._call, job)))
-            except Exception as error:
-                self._error = error
-
-    def _pauses(self, job: JobHandle[Any]) -> Generator[float, None, None]:
-        """Yield the pause before each call. If the result cannot be stored, send the reason."""
+        """Encode the return value, and leave it for the job's ack."""
         earlier = self._latest
         if not self._is_unsent or (self._value is None and (earlier or job._settled_by)):
             return
-        job._end_time_limit()  # slow encoding or an outage must not run the task again
-        self._is_new, self._value = self.encode(self._value) != earlier, None
-        # Without heartbeats, the claim ends by then. With them, the fault is the result's own.
-        deadline = time.monotonic() + (job.claim_expires_at - job.claimed_at).total_seconds()
-        backoff = Backoff()
-        for _ in ("the result", "the reason"):
-            yield 0
-            while self._is_unsent and isinstance(self._error, Busy | Unavailable):
-                if time.monotonic() + (pause_s := backoff.next_s()) >= deadline:
-                    break
-                message = "%s: cannot store the result: %s; trying again"
-                cast(Any, job._store)._engine.log_throttled(message, self._label, self._error)
-                yield pause_s
-            if not self._is_unsent:
-                return
-            reason = "the result cannot be stored: " + str(self._error).partition("\n")[0]
-            if self._latest != (None, reason):
-                self._latest = self._failure(reason)
-
-    def _send(self, job: JobHandle[Any]) -> bool:
-        return bool(job._store._execute(partial(self._call, job)))
-
-    def _call(self, job: JobHandle[Any]) -> Call[bool]:
-        assert self._latest
-        return job._call("set_result", result=self._latest[0], error=self._latest[1])
-
-    def _sent(self, job: JobHandle[Any], is_accepted: bool) -> None:
-        self._is_unsent, self._latest = False, None  # the job may wait a long time for its ack
-        if not is_accepted and self._is_new and job._settled_by:
-            self._failure(
-                f"the result was not kept, because the task returned it after its own "
-                f"{job._settled_by}: call current_job().set_result() before ack() or "
-                "continue_with()"
+        job._end_time_limit()  # slow encoding must not run the task again
+        encoded, late_error = self.encode(self._value), None
+        self._value = None  # the job may wait a long time for its ack
+        if job._settled_by == "ack" and encoded != earlier:
+            _, late_error = self._failure(
+                "a value that a task returns after its own ack has committed is not kept: pass it "
+                "as ack(result=...), or call current_job().set_result() before continue_with()"
             )
+        object.__setattr__(job, "_result", Result(*encoded, late_error))
 
     def _failure(self, reason: str) -> tuple[None, str | None]:
         log.log(self._failure_level(), "%s: %s", self._label, reason)

@@ -69,7 +69,7 @@ class Steps:
             else:
                 await self._acall(job, result)
             if result:
-                await result.astore(job)
+                result.store(job)
         except BaseException as error:
             self._report(job, error, started_at)
             raise

@@ -6,7 +6,7 @@ import asyncio
 from functools import partial
 from typing import Any
 
-from ...calls.arguments import error_text, split_tenant, tenant_prefix
+from ...calls.arguments import split_tenant, tenant_prefix
 from ...consume.claimed_job import ClaimedJob, claim_handles
 from ...engines.interface import BaseStore
 from ...job import JobHandle, Limit, check_result
@@ -14,7 +14,7 @@ from ...store import Store
 from ...worker.executors.coroutines import as_async_store
 from ...worker.handlers import Route
 from ...worker.lifespan import LifespanScope
-from ...worker.outcomes import outcome_of, outcome_without_lifespan
+from ...worker.outcomes import outcome_of, outcome_of_return, outcome_without_lifespan, send_now
 
 
 def claim_ignoring_limits(
@@ -56,21 +56,23 @@ async def await_handler(
     check_result(await route.handler(job))
 
 
-def settle_failure(
+def settle(
     store: Store,
     job: JobHandle[Any],
-    error: BaseException,
+    error: BaseException | None,
     lifespan: LifespanScope,
     *,
     inline: bool = False,
 ) -> bool:
-    """Retry, release or fail a job whose handler raised. Returns True if it will be retried."""
-    if lifespan.has_ended_early():
-        outcome = outcome_without_lifespan(ClaimedJob(job, 0.0), error)
+    """Settle a job whose handler returned, or raised `error`. True if it will be retried."""
+    claimed = ClaimedJob(job, 0.0)
+    if error is None:
+        outcome = outcome_of_return(claimed)
+    elif lifespan.has_ended_early():
+        outcome = outcome_without_lifespan(claimed, error)
     else:
-        outcome = outcome_of(ClaimedJob(job, 0.0), error, traceback=inline)
-    delay_s = 0 if inline and outcome.call == "retry" else outcome.delay_s
-    details = {"error": error_text(outcome.error), "delay_s": delay_s}
-    given = {name: value for name, value in details.items() if value is not None}
-    store._execute(lambda: job._call(outcome.call, **given))
-    return outcome.call == "retry" and job.counted_attempt < job.max_attempts
+        outcome = outcome_of(claimed, error, traceback=inline)
+    if inline and outcome.call == "retry":
+        outcome.delay_s = 0
+    call = outcome.call if send_now(store, outcome) else job._settled_by
+    return call == "retry" and job.counted_attempt < job.max_attempts

@@ -16,13 +16,13 @@ from typing import NoReturn
 from ...consume.claimed_job import ClaimedJob
 from ..handlers import Route
 from ..outcomes import (
-    REJECTED_ERROR,
     Fail,
     Outcome,
     Retry,
     Snooze,
     outcome_of,
     outcome_of_lost_claim,
+    outcome_of_return,
     outcome_without_lifespan,
 )
 from ..state import STUCK_S as STUCK_S
@@ -124,10 +124,8 @@ class InProcessExecutor(Executor):
         claimed.returned_at = time.monotonic()
         if os.getpid() != self._pid:
             exit_forked_child(claimed, error)
-        if error is None and claimed.job._was_rejected:
-            outcome = Outcome(claimed, "retry", REJECTED_ERROR)
-        elif error is None:
-            outcome = Outcome(claimed, "ack")
+        if error is None:
+            outcome = outcome_of_return(claimed)
         elif cancelled and claimed.lost:
             outcome = outcome_of_lost_claim(claimed)
         elif cancelled and self._shutdown.is_requested():

@@ -231,13 +231,15 @@ class _Child:
                 outcome = outcome_without_lifespan(ClaimedJob(job, 0.0), error)
                 return Finished(outcome.call, delay_s=outcome.delay_s)
         if error is None:
-            return Finished("retry", REJECTED_ERROR) if job._was_rejected else ACK
+            if job._was_rejected:
+                return Finished("retry", REJECTED_ERROR)
+            return Finished("ack", result=job._result) if job._result else ACK
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
         interrupted = self._is_signalled and not is_deliberate and job._state.timeout is None
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
-        return Finished(outcome.call, text, outcome.delay_s, interrupted)
+        return Finished(outcome.call, text, outcome.delay_s, interrupted=interrupted)
 
     def _on_signal(self, number: int, frame: object) -> None:
         self._is_signalled = True

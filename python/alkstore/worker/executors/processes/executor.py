@@ -425,7 +425,7 @@ class Slot:
         if finished.interrupted and self._shutdown.stop.wait(SIGNAL_DELAY_S):
             # The signal has probably ended one of the handler's subprocesses.
             return released_at_shutdown(submission.claimed)
-        return Outcome(submission.claimed, finished.call, finished.error, finished.delay_s)
+        return Outcome(submission.claimed, *finished[:4])
 
     def _finish(self, outcome: Outcome) -> None:
         self._current = None

@@ -20,6 +20,7 @@ from datetime import datetime
 from struct import Struct
 from typing import Any, NamedTuple
 
+from ....calls import Result
 from ....job import JobHandle
 
 HEADER = Struct("!Q")
@@ -90,11 +91,12 @@ class LifespanEnded(NamedTuple):
 
 
 class Finished(NamedTuple):
-    """The handler has ended. The first three fields are those of its `Outcome`."""
+    """The handler has ended. The first four fields are those of its `Outcome`."""
 
     call: str
     error: str | None = None
     delay_s: int | None = None
+    result: Result | None = None
     interrupted: bool = False  # it raised an unexpected exception after a shutdown signal
     is_stopped: bool = False  # by a cancellation or shutdown, so the worker chooses the outcome
 
