@@ -123,6 +123,7 @@ AS $$
 DECLARE
   checked json;
   cut_error text := alkstore._cut(error);
+  acked record;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_value('result', result, 1048576);
@@ -130,6 +131,21 @@ BEGIN
     RAISE EXCEPTION 'invalid_option: a result requires a queue with history'
       USING ERRCODE = 'AK003', HINT = format('Call set_history for the queue %L.', queue);
   ELSIF NOT alkstore._open_status(queue, job_id, attempt) THEN
+    IF checked IS NULL AND cut_error IS NOT NULL THEN
+      -- A locked record is being deleted. The history has no created_at, and get_status shows the epoch as NULL.
+      SELECT a.run_at, a.claimed_at, a.ended_at, a.prune_at INTO acked FROM alkstore._attempt a
+      WHERE a.job_id = set_result.job_id AND a.attempt = set_result.attempt AND (a.queue = set_result.queue AND a.outcome = 'done') IS TRUE
+      FOR UPDATE SKIP LOCKED;
+      IF FOUND THEN
+        INSERT INTO alkstore._status (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at)
+        VALUES (
+          set_result.job_id, 'epoch', set_result.queue, set_result.attempt, 'succeeded', acked.run_at, acked.claimed_at, acked.ended_at,
+          acked.prune_at)
+        ON CONFLICT DO NOTHING;
+        UPDATE alkstore._status s SET result_error = cut_error
+        WHERE s.job_id = set_result.job_id AND s.state = 'succeeded' AND s.result IS NULL AND s.result_error IS NULL;
+      END IF;
+    END IF;
     RETURN false;
   END IF;
   UPDATE alkstore._status s SET attempt = set_result.attempt, result = checked, result_error = cut_error WHERE s.job_id = set_result.job_id;
@@ -144,7 +160,8 @@ acked, and is kept as long as the history. The queue must have history; see `set
 - `error`: why there is no result, which `get_status` returns as `result_error`.
 
 Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
-that attempt. In that case nothing changes.
+that attempt. In that case nothing changes, except that an `error` without a `result` is still stored for an attempt
+that was acked with neither.
 
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 

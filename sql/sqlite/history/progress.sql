@@ -63,7 +63,8 @@ END;
 -- - `error`: a message that says why there is no result, shown as `result_error`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes.
+-- job is no longer processing under that attempt. In that case nothing changes, except that an `error` without a `result` is
+-- still stored for an attempt that was acked with neither.
 --
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 --
@@ -71,7 +72,7 @@ END;
 --   INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
 CREATE VIEW IF NOT EXISTS alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
--- The error is converted to text as in fail.sql.
+-- The error is converted to text as in fail.sql. After the ack, created_at is unknown, and alkstore_status shows 0 as NULL.
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_result_call INSTEAD OF INSERT ON alkstore_set_result
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
@@ -82,6 +83,12 @@ BEGIN
   WHERE coalesce(
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
+  INSERT INTO __alkstore_status(id, queue, created_at, state, attempts, run_at, started_at, ended_at, prune_at, result_error)
+  SELECT job_id, queue, 0, 'succeeded', attempt, run_at, claimed_at, ended_at, prune_at, substr(NEW.error, 1, 65536) || ''
+  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+  WHERE NEW.result IS NULL AND NEW.error IS NOT NULL
+    AND job_id = NEW.job_id AND attempt = NEW.attempt AND queue = NEW.queue AND outcome = 'done'
+  ON CONFLICT (id) DO UPDATE SET result_error = excluded.result_error WHERE coalesce(result, result_error) IS NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_save_status(id, queue, value, result_attempt, error)

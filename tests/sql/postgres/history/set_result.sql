@@ -1,6 +1,6 @@
 -- The result of a job.
 BEGIN;
-SELECT plan(16);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -16,6 +16,26 @@ SELECT alkstore.ack('q', 1, 1);
 SELECT pg_temp.expect($$ SELECT state, result, result_error FROM alkstore.get_status('q', 1) $$, 'succeeded|[1.0,  2]|NULL');
 SELECT pg_temp.expect_effect($$ alkstore.set_result('q', 1, 1, '3') $$, 'false, untouched');
 SELECT pg_temp.verdict('[result] the latest result becomes visible with the ack');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', keep_s => 100);
+SELECT count(alkstore.enqueue('q', '0')) FROM generate_series(1, 4);
+SELECT count(*) FROM alkstore.claim('q', 'w', 9);
+SELECT alkstore.set_progress('q', 2, 1, '7'), alkstore.set_result('q', 3, 1, '7');
+SELECT alkstore.ack_batch('q', ARRAY[1, 2, 3]), alkstore.cancel('q', 4);
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 1, 2, NULL, 'e')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 1, 1, '1', 'e')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 1, 1, NULL, NULL)::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 1, 1, NULL, 'late')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 2, 1, NULL, 'late')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 3, 1, NULL, 'late')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 4, 1, NULL, 'late')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT alkstore.set_result('q', 1, 1, NULL, 'again')::int $$, '0');
+SELECT pg_temp.expect($$ SELECT state, num_nonnulls(created_at), result, result_error FROM alkstore.get_status('q', 1) $$, 'succeeded|0|NULL|late');
+SELECT pg_temp.expect($$ SELECT state, num_nonnulls(created_at), result, result_error FROM alkstore.get_status('q', 2) $$, 'succeeded|1|NULL|late');
+SELECT pg_temp.expect($$ SELECT state, num_nonnulls(created_at), result, result_error FROM alkstore.get_status('q', 3) $$, 'succeeded|1|7|NULL');
+SELECT pg_temp.expect($$ SELECT state, num_nonnulls(created_at), result, result_error FROM alkstore.get_status('q', 4) $$, 'cancelled|0|NULL|NULL');
+SELECT pg_temp.verdict('[result] an error that follows the ack is stored if the attempt has no result');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_history('q', keep_s => 100);

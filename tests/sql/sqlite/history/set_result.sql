@@ -332,3 +332,33 @@ SELECT state FROM alkstore_status WHERE queue = 'notices' AND job_id = 2;
 --> (no rows)
 SELECT count(*) FROM __alkstore_status;
 --> 0
+
+-- [result] an error that follows the ack is stored if the attempt has no result
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0'), ('q', '0'), ('q', '0'), ('q', '0');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('q', 2, 1, '7');
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('q', 3, 1, '7');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1), ('q', 2, 1), ('q', 3, 1);
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 4);
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 1, 2, NULL, 'e') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 1, 1, '1', 'e') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 1, 1, NULL, NULL) RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 1, 1, NULL, 'late') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 2, 1, NULL, 'late') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 3, 1, NULL, 'late') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 4, 1, NULL, 'late') RETURNING 1;
+--> (no rows)
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('q', 1, 1, NULL, 'again') RETURNING 1;
+--> (no rows)
+SELECT state, created_at IS NOT NULL, result, result_error FROM alkstore_status ORDER BY job_id;
+--> succeeded|0|NULL|late
+--> succeeded|1|NULL|late
+--> succeeded|1|7|NULL
+--> cancelled|0|NULL|NULL
