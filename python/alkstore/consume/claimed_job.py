@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 import time
 from collections import defaultdict
-from collections.abc import Collection, Sequence
+from collections.abc import Callable, Collection, Sequence
 from contextlib import suppress
 from operator import attrgetter
 from typing import Any
@@ -36,6 +36,8 @@ class ClaimedJob:
     `requested_at` is when the claim call was sent. Counting from then, and not from the reply,
     keeps `deadline` from being optimistic however long the reply takes.
     """
+
+    on_end: Callable[[Any], None] | None = None  # of its route
 
     def __init__(
         self, job: JobHandle[Any], requested_at: float, activity: QueueActivity | None = None
@@ -84,7 +86,7 @@ class ClaimedJob:
             self.job = without_payload(self.job)
 
     def record_outcome(self, call: str) -> None:
-        """Count the attempt for the next check-in, even if the claim has expired.
+        """Count the attempt for the next check-in.
 
         `call` is "ack", "retry", "fail" or "release". If the handler settled the job itself and
         raised nothing, its own call is counted instead. Releases are not counted.

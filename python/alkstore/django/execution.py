@@ -1,16 +1,11 @@
-"""Finds and runs the Django task that a job names, and sends Django's signals for it."""
+"""Finds and calls the Django task that a job names, and describes it as a TaskResult."""
 
 from __future__ import annotations
 
-import logging
-from asyncio import CancelledError
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from contextlib import contextmanager, suppress
+from contextlib import contextmanager
 from dataclasses import fields
 from datetime import datetime
-from functools import partial
-from threading import Lock
-from traceback import format_exception
 from typing import Any, TypeVar, cast
 
 from django.conf import settings
@@ -18,31 +13,20 @@ from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
 from ..calls.reserved import ARGS_KEY, BACKEND_KEY, DEBOUNCE_PREFIX, KWARGS_KEY, TASK_KEY
-from ..job import Fail, JobHandle, JobRecord, Retry, Snooze
+from ..job import JobHandle, JobRecord
 from ..taskcore.declarations import call_signature
 from ..taskcore.execution.attempts import unknown_task, wait_for_deploy
-from ..taskcore.execution.results import AttemptResult
-from ..taskcore.execution.steps import Steps
 from .connections import overwrite
-from .declarations import declared_middleware, declared_task
+from .declarations import declared_task
 from .framework import (
     TaskContext,
-    TaskError,
     TaskResult,
     TaskResultStatus,
     is_task,
-    normalize_json,
     task_backends,
 )
-from .job_store import join_transactions
-from .lifespans import using_lifespan_loop
-from .middleware import run_inside
-from .return_values import ReturnValue
-from .signals import send_finished, send_started
 
 T = TypeVar("T")
-
-_reporting = Lock()
 
 
 def find_task(job: JobHandle[Any]) -> Any:
@@ -85,39 +69,9 @@ def copy_task(task: T, **changes: Any) -> T:
     return copy
 
 
-def execute(task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
-    """Make one attempt. `function` takes the task's arguments and runs it to the end."""
-    join_transactions(job)
-    with default_locale(), using_lifespan_loop():
-        _DjangoSteps(task, job, function).run(job)
-
-
-class _DjangoSteps(Steps):
-    """Adds Django's signals to one attempt, and keeps sync middleware in the task's thread."""
-
-    def __init__(self, task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
-        self._result = running_result(task, job, timezone.now())
-        if job._is_in_test:
-            job._state.task_result = self._result
-        super().__init__(
-            getattr(task, "stored_name", None) or job.payload[TASK_KEY],
-            partial(_call, task, function, self._result),
-            declared_middleware(),
-            getattr(task, "retry_on", None),
-            partial(ReturnValue, task),
-            on_start=partial(send_started, type(task.get_backend()), self._result),
-        )
-
-    def _call_in_middleware(self, job: JobHandle[Any], result: AttemptResult | None) -> None:
-        run_inside(self.middleware, self._context(job), partial(self._call, job, result))
-
-    def _report(self, job: JobHandle[Any], error: BaseException | None, started_at: float) -> None:
-        if not isinstance(error, Snooze):  # then the task has neither failed nor finished
-            finish_attempt(job, self._result, error)
-        super()._report(job, error, started_at)
-
-
-def _call(task: Any, function: Callable[..., Any], result: TaskResult, job: JobHandle[Any]) -> Any:
+def call_task(
+    task: Any, function: Callable[..., Any], result: TaskResult, job: JobHandle[Any]
+) -> Any:
     args = [TaskContext(task_result=result)] if task.takes_context else []
     args += result.args
     try:
@@ -187,48 +141,6 @@ def new_result(
         errors=[],
         worker_ids=[],
     )
-
-
-def finish_attempt(job: JobHandle[Any], result: TaskResult, error: BaseException | None) -> None:
-    """Send task_finished once, although an overdue thread and the worker both report its end."""
-    with _reporting:
-        if job._state.is_reported:
-            return
-        job._state.is_reported = True
-    if error is None:
-        with suppress(Exception):  # receivers also get a value that is not valid JSON
-            overwrite(result, _return_value=normalize_json(result._return_value))
-        overwrite(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
-        send_finished(type(result.task.get_backend()), result)
-    else:
-        finish_failed(result, error, logging.INFO if _is_deliberate(job, error) else logging.ERROR)
-
-
-def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
-    """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
-    from ..worker.interrupted import JobInterrupted  # producers do not load the worker
-
-    retried: tuple[type[BaseException], ...] = (Retry, *(job._state.retry_on or ()))
-    if isinstance(error, retried) and not isinstance(error, Fail) and job._state.timeout is None:
-        return job.counted_attempt < job.max_attempts
-    is_cancelled = isinstance(error, CancelledError) and job._state.is_cancelled
-    return is_cancelled or isinstance(error, JobInterrupted)
-
-
-def finish_failed(
-    result: TaskResult, error: BaseException, level: int, at: datetime | None = None
-) -> None:
-    """Send task_finished for a failure, which Django logs at this level."""
-    path, traceback = f"{type(error).__module__}.{type(error).__qualname__}", error.__traceback__
-    text = "".join(format_exception(error))
-    result.errors.append(TaskError(exception_class_path=path, traceback=text))
-    finished_at = django_time(at) or timezone.now()
-    overwrite(result, status=TaskResultStatus.FAILED, finished_at=finished_at)
-    try:
-        raise error
-    except BaseException:  # receivers read the exception from sys.exc_info()
-        error.with_traceback(traceback or error.__traceback__)
-        send_finished(type(result.task.get_backend()), result, level)
 
 
 @contextmanager

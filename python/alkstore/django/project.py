@@ -32,7 +32,7 @@ from .routes import router
 from .signals import has_finished_receivers
 from .sqlite3.pool import close_idle
 from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
-from .unfinished import report_killed, report_overdue, wait_for_reports
+from .unfinished import report_killed, wait_for_reports
 
 log = logging.getLogger("alkstore")
 
@@ -60,8 +60,6 @@ class Loader:
         application = _describe(opened, self._options.queues)
         self._cleanup.callback(close_idle)
         self._cleanup.callback(wait_for_reports)
-        if self._options.processes:
-            application = application._replace(route=router(declared_settings, report_killed))
         return application._replace(database=display_name(database), limits=limits)
 
     def __reduce__(self) -> tuple[Any, ...]:
@@ -83,7 +81,7 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
     if declared.hook is None:
         is_wanted = any(has_finished_receivers(type(backend)) for backend in backends())
         declared = replace(declared, signal_notices=SignalNotices(SIGNAL_QUEUE, is_wanted))
-    lifespan, route = project_lifespan(), router(declared_settings, report_overdue)
+    lifespan, route = project_lifespan(), router(declared_settings, report_killed)
     return Application(
         _SCHEDULE_OWNER, store, names, route, periodic, lifespan=lifespan, settings=declared
     )

@@ -21,13 +21,14 @@ from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.dead_jobs import hook_function
 from ..taskcore.execution.middleware import is_async_middleware
 from ..taskcore.execution.routing import route
-from ..taskcore.execution.steps import wraps_async
+from ..taskcore.execution.steps import log_attempt, log_hook, wraps_async
 from ..taskcore.execution.threads import call_sync
 from ..worker import Route
+from .attempts import execute
 from .connections import for_task
 from .database import alias
 from .declarations import declared_lifespans, declared_middleware
-from .execution import execute, find_task
+from .execution import find_task
 from .loops import to_sync
 from .middleware import awaited_methods
 from .producer import name_of
@@ -55,7 +56,7 @@ def router(
             return Route(report_notice)._named("(task_finished)")
         hook = hook_function(settings.hook, job)
         chosen = run_async if is_async(hook) or wraps_async(hook) else run
-        return Route(partial(chosen.handler, execute_hook, hook))._named("(on_dead)")
+        return Route(partial(chosen.handler, execute_hook, hook))._named("(on_dead)", log_hook)
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
         task = find_task(job)
@@ -70,6 +71,7 @@ def router(
         found.handler = partial(chosen.handler, partial(execute, task), function)
         if report:
             found._on_killed, found._task = partial(report, task), name_of(task)
+            found._on_end = partial(log_attempt, found._task)
         return found
 
     return partial(route, notice_route, task_route)

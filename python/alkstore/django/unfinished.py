@@ -7,6 +7,7 @@ import logging
 import threading
 import time
 from collections.abc import Callable
+from contextlib import suppress
 from typing import Any
 
 from django.db import connections
@@ -15,35 +16,41 @@ from ..job import Fail, JobHandle
 from ..taskcore.declarations import call_signature
 from ..taskcore.execution.dead_jobs import HOOK_NAME, DeadJob, read_dead_job
 from ..taskcore.execution.steps import Steps
+from ..worker.outcomes import Outcome
 from . import store
+from .attempts import finish_attempt, finish_failed
+from .connections import overwrite
 from .database import fresh_connections
 from .declarations import declared_task
-from .execution import default_locale, enqueued_task, finish_attempt, finish_failed, running_result
+from .execution import default_locale, django_time, enqueued_task, running_result
 from .framework import is_task
 from .lifespans import using_lifespan_loop
 from .signals import has_finished_receivers
+from .stored_job import read_status
 
 _THREAD_NAME = "alkstore task_finished"
 _EXIT_WAIT_S = 5.0
 
 
-def report_killed(task: Any, job: JobHandle[Any], error: BaseException) -> None:
-    """Report an attempt whose child process has ended."""
-    try:
-        with fresh_connections(), default_locale():
-            finish_attempt(job, running_result(task, job), error)
-    finally:
-        connections.close_all()  # this thread runs no tasks
+def report_killed(task: Any, job: JobHandle[Any], error: BaseException, outcome: Outcome) -> None:
+    """Report an overdue or killed attempt, without holding up the worker's dispatcher."""
 
+    def report() -> None:
+        try:
+            with fresh_connections(), default_locale():
+                result = running_result(task, job)
+                if outcome.call == "ack":  # the task had acked its own job
+                    with suppress(Exception):
+                        overwrite(result, _return_value=read_status(job.queue, job.id).result)
+                finish_attempt(job, result, error, outcome)
+        finally:
+            connections.close_all()
 
-def report_overdue(task: Any, job: JobHandle[Any], error: BaseException) -> None:
-    """Report a task that runs past its time limit, without holding up the worker's dispatcher."""
-    arguments = task, job, error
-    threading.Thread(target=report_killed, args=arguments, name=_THREAD_NAME, daemon=True).start()
+    threading.Thread(target=report, name=_THREAD_NAME, daemon=True).start()
 
 
 def wait_for_reports() -> None:
-    """Give the receivers for overdue tasks some time before the worker exits."""
+    """Give the receivers for such attempts some time before the worker exits."""
     deadline = time.monotonic() + _EXIT_WAIT_S
     for thread in threading.enumerate():
         if thread.name == _THREAD_NAME and thread.is_alive():
@@ -101,4 +108,6 @@ def report_death(dead: DeadJob) -> None:
     if is_task(declared):
         task = enqueued_task(declared, record)
         if has_finished_receivers(type(task.get_backend())):
-            finish_failed(running_result(task, record), Fail(text), level, dead.died_at)
+            finish_failed(
+                running_result(task, record), Fail(text), level, django_time(dead.died_at)
+            )

@@ -15,7 +15,7 @@ from ..taskcore.execution.dead_jobs import HOOK_NAME, hook_function, read_dead_j
 from ..taskcore.execution.middleware import is_async_middleware
 from ..taskcore.execution.results import AttemptResult, restoring_children
 from ..taskcore.execution.routing import route
-from ..taskcore.execution.steps import Steps, wraps_async
+from ..taskcore.execution.steps import Steps, log_attempt, log_hook, wraps_async
 from ..taskcore.execution.threads import call_sync
 from ..worker import Route
 from ..worker.executors.coroutines import in_task_thread
@@ -38,15 +38,19 @@ def router(
             return hook(read_dead_job(cast(Any, job._store)._sync_store, job, signature))
 
         if is_async(hook) or wraps_async(hook):
-            return Route(Steps(HOOK_NAME, partial(_call_in_thread, call)).arun)._named("(on_dead)")
-        return Route(Steps(HOOK_NAME, call).run)._named("(on_dead)")
+            return Route(Steps(HOOK_NAME, partial(_call_in_thread, call)).arun)._named(
+                "(on_dead)", log_hook
+            )
+        return Route(Steps(HOOK_NAME, call).run)._named("(on_dead)", log_hook)
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
         check_django_connections()
         if (found := cache.get(name)) is None:
             if name not in tasks:
                 raise unknown_task(job, name, "the worker's app has no task with this name")
-            found = cache[name] = _route_of(tasks[name], tasks)._named(tasks[name].name)
+            task = tasks[name]
+            on_end = partial(log_attempt, task.name)
+            found = cache[name] = _route_of(task, tasks)._named(task.name, on_end)
         return found
 
     return partial(route, notice_route, task_route)

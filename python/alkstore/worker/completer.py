@@ -13,7 +13,7 @@ from ..calls import FETCH_BYTES, Claim
 from ..consume.claimed_job import ClaimedJob, independent_parts
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
-from .outcomes import Outcome, encode, send_without_result
+from .outcomes import Outcome, encode, report, send_without_result
 
 log = logging.getLogger("alkstore")
 
@@ -41,7 +41,6 @@ class Completer:
 
     def add(self, outcome: Outcome) -> bool:
         """Buffer an outcome. Return True if it starts a new batch, so a flush is due earlier."""
-        outcome.claimed.record_outcome(outcome.call)
         with self._lock:
             self._pending.append(outcome)
             if outcome.result:
@@ -92,20 +91,29 @@ class Completer:
             self._due_at = min([outcome.resend_at for outcome in self._deferred], default=inf)
             return self._sending
 
-    def sent(self, batch: list[Outcome], unsettled: Mapping[Claim, str]) -> None:
-        """Record the result of the round that has sent `batch`."""
-        for outcome in batch if unsettled else ():
+    def sent(self, batch: list[Outcome], unsettled: Mapping[Claim, str]) -> list[Outcome]:
+        """Record the reply to the round with `batch`. Return the outcomes to `report`."""
+        for outcome in batch:
+            job = outcome.claimed.job
+            if not (unsettled or job._settled_by or job._was_rejected):
+                continue
             result = unsettled.get(outcome.claimed.key)
             if result == "locked":  # the database will reject the outcome when it is too late
                 self._defer(outcome, has_failed=False)
-            elif result and not outcome.may_be_rejected():
+                continue
+            call = outcome.call
+            outcome.conclude(is_accepted=not result)
+            if outcome.is_lost and call != "release":
                 log.warning(
                     "%s: the %s was rejected because the claim expired or the job was cancelled",
                     outcome.claimed,
-                    outcome.call,
+                    call,
                 )
         if batch is self._sending:
             self._sending = []
+        return (
+            [o for o in batch if unsettled.get(o.claimed.key) != "locked"] if unsettled else batch
+        )
 
     def failed(self, batch: list[Outcome], error: Exception) -> None:
         """Record that the round with `batch` has raised `error`."""
@@ -113,7 +121,7 @@ class Completer:
             outcome.maybe_sent |= isinstance(error, Unavailable)
             is_too_late = time.monotonic() > outcome.claimed.deadline + _DEADLINE_MARGIN_S
             if outcome.has_failed and is_too_late:
-                _log_unsent(outcome)
+                _drop(outcome)
             else:
                 self._defer(outcome, has_failed=True)
         if batch is self._sending:
@@ -128,7 +136,7 @@ class Completer:
     def give_up(self) -> None:
         """Drop the remaining outcomes, because the worker is exiting."""
         for outcome in self.take(failed_too=True, due_by=inf):
-            _log_unsent(outcome)
+            _drop(outcome)
 
     def _send(self, session: Session, batch: list[Outcome]) -> None:
         """Send a batch in one round. If the error may concern only a part, send the others."""
@@ -155,7 +163,7 @@ class Completer:
                         reply = send_without_result(
                             first, error, lambda outcome: session.run_round(encode([outcome]))
                         )
-                        return self.sent(batch, reply.unsettled)
+                        return report(self.sent(batch, reply.unsettled))
                 first.claimed.lost |= not is_transient  # it may never succeed, so let it expire
                 self._engine.log_throttled(
                     "queue %r: %s failed: %s; sending it again",
@@ -170,7 +178,7 @@ class Completer:
             for part in parts:
                 self._send(session, part)
         else:
-            self.sent(batch, unsettled)
+            report(self.sent(batch, unsettled))
 
     def _defer(self, outcome: Outcome, has_failed: bool) -> None:
         outcome.has_failed = has_failed
@@ -188,7 +196,10 @@ def _has_stuck_result(outcome: Outcome) -> bool:
     return bool(outcome.result and outcome.has_failed and is_renewed)
 
 
-def _log_unsent(outcome: Outcome) -> None:
+def _drop(outcome: Outcome) -> None:
     log.warning(
         "%s: the %s could not be sent; the job may run again", outcome.claimed, outcome.call
     )
+    outcome.maybe_sent = False  # without a reply, it must not count as a success
+    outcome.conclude(is_accepted=False)
+    report([outcome])

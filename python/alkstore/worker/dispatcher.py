@@ -31,7 +31,7 @@ from .forks import default_signals_in_children
 from .handlers import Routes
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
-from .outcomes import Outcome, encode, outcome_of_failure
+from .outcomes import Outcome, encode, outcome_of_failure, report
 from .shares import divide
 from .state import Caller, Settings, Shutdown
 from .sweeper import Sweeper
@@ -240,7 +240,8 @@ class Dispatcher:
             return
         for claimed in self._in_flight.start_jobs():
             route = self._routes.find(claimed.job)
-            claimed.task = route._task
+            if route._task:
+                claimed.task, claimed.on_end = route._task, route._on_end
             executor = self._executors[route._is_async]
             if route.timeout_s is not None and not executor.always_ends_handlers:
                 self._time_limits.started(claimed, route, executor)
@@ -364,7 +365,7 @@ class Rounds:
         self._shutdown = shutdown
         self._on_claimed = on_claimed
         self._undelivered: Reply | None = None
-        self._settled: list[Outcome] = []  # freed at delivery, when the server may be working
+        self._settled: list[Outcome] = []  # reported at delivery, when the server may be working
         self._delivery_error: Exception | None = None
         self._stragglers: set[ClaimedJob] = set()  # still in flight after _ALONE_WAIT_S
         self._handoff_queues: set[str] = set()  # see `_expect_handoff`
@@ -452,8 +453,7 @@ class Rounds:
                 raise
         else:
             deliver()  # in case the engine has not called it
-            self._completer.sent(batch, reply.unsettled)
-            self._undelivered, self._settled = reply, batch
+            self._undelivered, self._settled = reply, self._completer.sent(batch, reply.unsettled)
 
     def _chain(self, session: Session) -> None:
         """Deliver the last round's jobs. If they are very short, send further rounds first.
@@ -489,6 +489,7 @@ class Rounds:
             self._delivery_error = error
 
     def _deliver(self, session: Session) -> None:
+        report(self._settled)
         reply, self._undelivered, self._settled = self._undelivered, None, []
         if reply is not None:
             # SQLite runs in this process, so handlers gain nothing by working during a claim.

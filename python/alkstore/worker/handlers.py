@@ -22,9 +22,10 @@ class Route:
         InvalidOption: `timeout_s` is not a positive duration.
     """
 
-    # Called in the worker's process, with the job and the cause, if a child ends during the job
-    # or an overdue handler is abandoned. It must not block.
-    _on_killed: Callable[[JobHandle[Any], BaseException], object] | None = None
+    # These are called in the worker's process with the final `Outcome`, and must not block. The
+    # second also gets the job and the cause, if a child has ended or a handler was abandoned.
+    _on_end: Callable[[Any], None] | None = None
+    _on_killed: Callable[[JobHandle[Any], BaseException, Any], object] | None = None
     _task = ""  # the name in the statistics
 
     def __init__(self, handler: Handler, timeout_s: Duration | None = None) -> None:
@@ -32,15 +33,15 @@ class Route:
         self.timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
         self._is_async = is_async(handler)
 
-    def _named(self, task: str) -> Route:
-        self._task = task
+    def _named(self, task: str, on_end: Callable[[Any], None] | None = None) -> Route:
+        self._task, self._on_end = task, on_end
         return self
 
     def _with_timeout(self, timeout_s: float | None) -> Route:
         """Return a copy. Inspecting the handler again would cost as much as a short job."""
         copy = object.__new__(Route)
         copy.handler, copy.timeout_s, copy._is_async = self.handler, timeout_s, self._is_async
-        copy._on_killed, copy._task = self._on_killed, self._task
+        copy._on_killed, copy._task, copy._on_end = self._on_killed, self._task, self._on_end
         return copy
 
 

@@ -12,7 +12,7 @@ from math import inf
 from ..calls import FETCH_BYTES
 from ..consume.claimed_job import ClaimedJob
 from .completer import Completer
-from .outcomes import Outcome
+from .outcomes import Outcome, report
 
 log = logging.getLogger("alkstore")
 
@@ -137,10 +137,12 @@ class InFlight:
             if claimed in self._abandoned:
                 self._abandoned.remove(claimed)
                 return False
-            if claimed.lost and outcome.call == "release":  # it ran, so its lapse must count
-                return False
-            # Inside the lock, so that claims() finds the job either here or in the completer.
-            return self._completer.add(outcome)
+            if not (claimed.lost and outcome.call == "release"):
+                # Inside the lock, so that claims() finds the job either here or in the completer.
+                return self._completer.add(outcome)
+        outcome.conclude(is_accepted=False)  # the job ran, so its lapse must count
+        report([outcome])
+        return False
 
     def take_prefetched(self) -> list[ClaimedJob]:
         """Remove and return all jobs that have not started."""

@@ -15,7 +15,7 @@ from .completer import Completer
 from .executors import Executor
 from .handlers import Route
 from .in_flight import InFlight
-from .outcomes import outcome_of, outcome_without_lifespan, report_kill, timeout_error
+from .outcomes import outcome_of, outcome_without_lifespan, record_kill, timeout_error
 from .state import Settings, Shutdown, spare_threads
 
 log = logging.getLogger("alkstore")
@@ -119,10 +119,11 @@ class TimeLimits:
             )
         elif self._in_flight.abandon([claimed]):
             limit.executor.abandon(claimed)
+            claimed.returned_at = time.monotonic()
             # Not `error`, whose traceback the handler's thread would change by raising it.
             state = claimed.job._state
             state.timeout = state.timeout or timeout_error(limit.timeout_s)
-            report_kill(limit.route, claimed, error)
+            record_kill(limit.route, claimed, error)
             if self._lifespan.has_ended_early():
                 self._completer.add(outcome_without_lifespan(claimed, error))
             else:

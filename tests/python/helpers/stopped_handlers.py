@@ -19,7 +19,7 @@ def route(job):
     name = job.payload["do"]
     handler = globals().get(name) or getattr(process_handlers, name)
     found = Route(handler, job.payload.get("timeout_s"))
-    found._on_killed = lambda job, error: note("kills", [job.id, repr(error)])
+    found._on_killed = lambda job, error, _: note("kills", [job.id, repr(error)])
     return found
 
 

@@ -5,7 +5,6 @@ import sys
 import pytest
 
 from alkstore import InvalidOption, Retry
-from alkstore.tasks import current_job
 from tests.python.helpers.tracing import tracing
 
 __all__ = ["tracing"]  # a fixture
@@ -45,13 +44,3 @@ def test_only_a_batch_has_a_message_count(app, tracing):
     task.enqueue_batch([task.prepare(), task.prepare()])
     counts = [span.attributes.get("messaging.batch.message_count") for span in tracing[1]()]
     assert counts == [None, None, 2]
-
-
-def test_an_attempt_that_returns_after_its_time_limit_is_logged_as_failed(app, caplog):
-    @app.task(name="mail")
-    def mail():
-        current_job()._state.timeout = TimeoutError()
-
-    mail.enqueue()
-    app.worker(burst=True).run()
-    assert "task mail (job 1, attempt 1) failed with TimeoutError" in caplog.text

@@ -7,15 +7,20 @@ import logging
 from asyncio import CancelledError
 from collections.abc import Callable, Sequence
 from dataclasses import dataclass
+from functools import partial
 from time import monotonic
-from typing import Any
+from typing import TYPE_CHECKING, Any
 
 from ...calls.arguments import split_tenant
 from ...calls.reserved import METADATA_KEY
-from ...job import JobHandle, RestoreChildren, Retry, Snooze, check_result, is_async
+from ...job import JobHandle, RestoreChildren, check_result, is_async
 from .attempts import _current_job, log
+from .dead_jobs import HOOK_NAME
 from .middleware import Middleware, TaskContext, applied, applied_async
 from .results import AttemptResult
+
+if TYPE_CHECKING:
+    from ...worker.outcomes import Outcome
 
 
 def wraps_async(function: Callable[..., Any]) -> bool:
@@ -37,7 +42,7 @@ class Steps:
 
     def run(self, job: JobHandle[Any]) -> None:
         state, result = job._state, self._prepare(job)
-        token, started_at = _current_job.set(job), monotonic()
+        token = _current_job.set(job)
         try:
             try:
                 if self.on_start:
@@ -51,17 +56,11 @@ class Steps:
                     raise stop  # middleware cannot change this outcome
             if result:
                 result.store(job)
-        except BaseException as error:
-            self._report(job, error, started_at)
-            raise
-        else:
-            self._report(job, None, started_at)
         finally:
             _current_job.reset(token)
 
     async def arun(self, job: JobHandle[Any]) -> None:
-        result = self._prepare(job)
-        token, started_at = _current_job.set(job), monotonic()
+        result, token = self._prepare(job), _current_job.set(job)
         try:
             if self.middleware:
                 async with applied_async(self.middleware, self._context(job)):
@@ -70,11 +69,6 @@ class Steps:
                 await self._acall(job, result)
             if result:
                 result.store(job)
-        except BaseException as error:
-            self._report(job, error, started_at)
-            raise
-        else:
-            self._report(job, None, started_at)
         finally:
             _current_job.reset(token)
 
@@ -82,7 +76,11 @@ class Steps:
         if self.retry_on is not None or self.restore_children:
             job._state.retry_on, job._state.restore_children = self.retry_on, self.restore_children
         if log.isEnabledFor(logging.DEBUG):
-            log.debug("task %s (job %d, attempt %d) started", *self._describe(job))
+            log.debug(
+                "task %s (job %d, attempt %d) started", self.name, job.id, job.counted_attempt
+            )
+        if job._is_in_test:
+            job._state.started = self.name, monotonic()
         return self.new_result(job) if self.new_result else None
 
     def _call_in_middleware(self, job: JobHandle[Any], result: AttemptResult | None) -> None:
@@ -114,26 +112,35 @@ class Steps:
         if result:
             result.returned(value)
 
-    def _report(self, job: JobHandle[Any], error: BaseException | None, started_at: float) -> None:
-        """Every attempt ends here, once."""
-        error = job._state.timeout or error  # whether the task was cancelled, returned or raised
-        if error is None and not log.isEnabledFor(logging.INFO):
-            return
-        attempt, duration_s = self._describe(job), monotonic() - started_at
-        if error is None:
-            log.info("task %s (job %d, attempt %d) succeeded in %.3f s", *attempt, duration_s)
-        elif issubclass(kind := type(error), Snooze):
-            log.info("task %s (job %d, attempt %d) snoozed after %.3f s", *attempt, duration_s)
-        else:
-            # The worker logs the message and the traceback, but does not know the task's name.
-            level = logging.INFO if issubclass(kind, Retry) else logging.WARNING
-            message = "task %s (job %d, attempt %d) failed with %s after %.3f s"
-            log.log(level, message, *attempt, kind.__name__, duration_s)
-
     def _context(self, job: JobHandle[Any]) -> TaskContext:
         queue, tenant = split_tenant(job.queue)
         metadata = dict(job.payload.get(METADATA_KEY) or {})
         return TaskContext(self.name, queue, job, metadata, tenant=tenant)
 
-    def _describe(self, job: JobHandle[Any]) -> tuple[str, int, int]:
-        return self.name, job.id, job.counted_attempt
+
+def log_attempt(name: str, outcome: Outcome) -> None:
+    """Log a concluded outcome. The worker logs any traceback, but without the task's name."""
+    claimed, level = outcome.claimed, logging.INFO
+    job, (kind, is_requested) = claimed.job, outcome.raised or (None, False)
+    if outcome.call == "ack":
+        ending = "succeeded in"
+    elif outcome.is_lost:
+        ending = "was cancelled or lost its claim after"
+    elif outcome.call != "release":
+        ending = "failed with %s after" if kind else "failed after"
+        level = logging.INFO if is_requested else logging.WARNING
+    elif outcome.delay_s is not None or job._is_settling:
+        ending = "snoozed after"
+    else:
+        return  # the worker has released the job, and has logged why
+    if log.isEnabledFor(level):
+        details = name, job.id, job.counted_attempt, *([kind] if "%s" in ending else ())
+        duration_s = (claimed.returned_at or monotonic()) - claimed.called_at
+        token = _current_job.set(job)  # for log filters
+        try:
+            log.log(level, f"task %s (job %d, attempt %d) {ending} %.3f s", *details, duration_s)
+        finally:
+            _current_job.reset(token)
+
+
+log_hook = partial(log_attempt, HOOK_NAME)

@@ -15,6 +15,7 @@ from ...worker.executors.coroutines import as_async_store
 from ...worker.handlers import Route
 from ...worker.lifespan import LifespanScope
 from ...worker.outcomes import outcome_of, outcome_of_return, outcome_without_lifespan, send_now
+from ..execution.steps import log_attempt
 
 
 def claim_ignoring_limits(
@@ -74,5 +75,12 @@ def settle(
         outcome = outcome_of(claimed, error, traceback=inline)
     if inline and outcome.call == "retry":
         outcome.delay_s = 0
-    call = outcome.call if send_now(store, outcome) else job._settled_by
-    return call == "retry" and job.counted_attempt < job.max_attempts
+    send_now(store, outcome)
+    state = job._state
+    if on_settled := state.on_settled:
+        state.on_settled = None  # it refers to the job
+        on_settled(error, outcome)
+    if state.started:
+        name, claimed.called_at = state.started
+        log_attempt(name, outcome)
+    return outcome.call == "retry" and not (outcome.is_lost or outcome.is_fatal())

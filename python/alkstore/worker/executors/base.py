@@ -20,6 +20,7 @@ from ..outcomes import (
     Outcome,
     Retry,
     Snooze,
+    is_final_error,
     outcome_of,
     outcome_of_lost_claim,
     outcome_of_return,
@@ -112,6 +113,10 @@ class InProcessExecutor(Executor):
         self._shutdown = shutdown
         self._on_outcome = on_outcome
         self._pid = os.getpid()
+        self._context.run(is_final_error.set, self._is_final)
+
+    def _is_final(self, job: object, error: BaseException) -> bool:
+        return not (self._shutdown.lifespan.has_ended_early() or is_from_signal(error))
 
     def _report(
         self, claimed: ClaimedJob, error: BaseException | None, cancelled: bool = False

@@ -19,14 +19,21 @@ from multiprocessing import spawn
 from traceback import format_exc, format_exception_only
 from typing import TYPE_CHECKING, Any, ClassVar
 
-from ....calls import Call
 from ....consume.claimed_job import ClaimedJob
 from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle, check_result
 from ...forks import default_signals_in_children
 from ...handlers import Routes
 from ...lifespan import LifespanScope
-from ...outcomes import REJECTED_ERROR, Fail, Retry, Snooze, outcome_of, outcome_without_lifespan
+from ...outcomes import (
+    REJECTED_ERROR,
+    Fail,
+    Retry,
+    Snooze,
+    is_final_error,
+    outcome_of,
+    outcome_without_lifespan,
+)
 from ..base import exit_forked_child, is_from_signal
 from . import system
 from .interruption import Interruptions
@@ -41,6 +48,7 @@ from .messages import (
     LifespanEnded,
     OverMemoryLimit,
     Ready,
+    Reported,
     Returned,
     Settling,
     Setup,
@@ -169,6 +177,7 @@ class _Child:
         self._tracebacks = setup.tracebacks
         self._lifespan = LifespanScope(pickle.loads(setup.lifespan))
         self._lifespan.on_early_end = partial(self._channel.send, LifespanEnded())
+        is_final_error.set(self._is_final)
         self._context = copy_context()
         entered = self._lifespan.entered(self._context, lambda step: self._loop.run(step))
         entered.__enter__()
@@ -234,12 +243,21 @@ class _Child:
             if job._was_rejected:
                 return Finished("retry", REJECTED_ERROR)
             return Finished("ack", result=job._result) if job._result else ACK
-        is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
-        interrupted = self._is_signalled and not is_deliberate and job._state.timeout is None
+        interrupted = self._may_be_from_signal(job, error)
         outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
-        return Finished(outcome.call, text, outcome.delay_s, interrupted=interrupted)
+        return Finished(outcome.call, text, outcome.delay_s, None, outcome.raised, interrupted)
+
+    def _may_be_from_signal(self, job: JobHandle[Any], error: BaseException) -> bool:
+        is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)
+        return self._is_signalled and not is_deliberate and job._state.timeout is None
+
+    def _is_final(self, job: JobHandle[Any], error: BaseException) -> bool:
+        has_successor = job.counted_attempt < job.max_attempts or job.serial_key or job.limited
+        if job._state.timeout and has_successor:  # it must not overlap the handler's subprocesses
+            return False
+        return not (self._lifespan.has_ended_early() or self._may_be_from_signal(job, error))
 
     def _on_signal(self, number: int, frame: object) -> None:
         self._is_signalled = True
@@ -262,16 +280,20 @@ class _ChildJob(JobHandle[Any]):
 
     channel: ClassVar[_Channel]
 
-    def _settle_call(self, name: str, **arguments: str | int | None) -> Call[bool]:
+    def _announce_settling(self) -> None:
         self.channel.send(Settling(self.id, self.attempt, None))
-        return super()._settle_call(name, **arguments).then(partial(self._report_settled, name))
+        super()._announce_settling()
 
     def _end_time_limit(self) -> None:
         super()._end_time_limit()
         if self._state.timeout is None:
             self.channel.send(Returned())
 
-    def _report_settled(self, name: str, succeeded: bool) -> bool:
+    def _mark_reported(self) -> None:
+        super()._mark_reported()
+        self.channel.send(Reported())
+
+    def _record_settled(self, name: str, succeeded: bool) -> bool:
         if succeeded:
             self.channel.send(Settling(self.id, self.attempt, name))
-        return succeeded
+        return super()._record_settled(name, succeeded)

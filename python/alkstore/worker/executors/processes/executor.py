@@ -24,7 +24,7 @@ from ...outcomes import (
     outcome_of_failure,
     outcome_of_lost_claim,
     outcome_without_lifespan,
-    report_kill,
+    record_kill,
     timeout_error,
 )
 from ...state import Settings, Shutdown
@@ -38,6 +38,7 @@ from .messages import (
     Logged,
     OverMemoryLimit,
     Ready,
+    Reported,
     Returned,
     Settling,
     Setup,
@@ -360,7 +361,7 @@ class Slot:
             outcome = outcome_of(claimed, error, self._settings.tracebacks)
         else:
             error, outcome = JobInterrupted(reason), _outcome_of_stop(claimed, reason)
-        report_kill(submission.route, claimed, error)
+        record_kill(submission.route, claimed, error)
         return outcome
 
     def _wait_for_handler(
@@ -381,6 +382,8 @@ class Slot:
                 awaiting, limit_at = end.stack, inf if reason else now
             if isinstance(end, Returned) and reason in (None, "timeout"):
                 reason, limit_at, kill_at = reason if child.exited else None, inf, inf
+            if isinstance(end, Reported):
+                job._mark_reported()
             if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:
                 # The handler may be waiting for a background task that no longer exists.
                 kill_at = min(kill_at, now + drain_s + cleanup_s)
@@ -425,7 +428,7 @@ class Slot:
         if finished.interrupted and self._shutdown.stop.wait(SIGNAL_DELAY_S):
             # The signal has probably ended one of the handler's subprocesses.
             return released_at_shutdown(submission.claimed)
-        return Outcome(submission.claimed, *finished[:4])
+        return Outcome(submission.claimed, *finished[:5])
 
     def _finish(self, outcome: Outcome) -> None:
         self._current = None
@@ -464,7 +467,7 @@ class Slot:
         elif isinstance(message, Settling) and self._current:
             claimed = self._current.claimed
             if claimed.key == (message.job_id, message.attempt):
-                object.__setattr__(claimed.job, "_is_settling", True)
+                claimed.job._announce_settling()
                 if message.call:
                     claimed.job._record_settled(message.call, True)
         return message

@@ -2,8 +2,8 @@
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
-The child can also send `Logged`, `Settling`, `Returned`, `TimedOut`, `OverMemoryLimit` and
-`LifespanEnded`. It exits when the worker stops sending.
+The child can also send `Logged`, `Settling`, `Returned`, `Reported`, `TimedOut`, `OverMemoryLimit`
+and `LifespanEnded`. It exits when the worker stops sending.
 
 Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
 job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
@@ -74,6 +74,10 @@ class Returned:
     """The task has returned, so its time limit no longer applies."""
 
 
+class Reported:
+    """The child sends Django's signal for the attempt, and may send its outcome first."""
+
+
 class TimedOut(NamedTuple):
     """An async handler has reached its time limit, and is about to be cancelled."""
 
@@ -91,12 +95,13 @@ class LifespanEnded(NamedTuple):
 
 
 class Finished(NamedTuple):
-    """The handler has ended. The first four fields are those of its `Outcome`."""
+    """The handler has ended. The first five fields are those of its `Outcome`."""
 
     call: str
     error: str | None = None
     delay_s: int | None = None
     result: Result | None = None
+    raised: tuple[str, bool] | None = None
     interrupted: bool = False  # it raised an unexpected exception after a shutdown signal
     is_stopped: bool = False  # by a cancellation or shutdown, so the worker chooses the outcome
 

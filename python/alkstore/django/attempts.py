@@ -1,0 +1,221 @@
+"""Runs an attempt, and sends `task_finished` with the outcome that the database has recorded."""
+
+from __future__ import annotations
+
+import logging
+from asyncio import CancelledError
+from collections.abc import Callable
+from contextlib import suppress
+from contextvars import copy_context
+from datetime import datetime
+from functools import partial
+from threading import Lock
+from traceback import format_exception
+from typing import Any, cast
+
+from django.db import connections
+from django.utils import timezone
+
+from ..calls.reserved import TASK_KEY
+from ..calls.status import json_value
+from ..consume.claimed_job import ClaimedJob
+from ..errors import StoreClosed, Unavailable
+from ..job import Fail, JobHandle, Retry, Snooze
+from ..taskcore.execution.attempts import _current_job
+from ..taskcore.execution.results import AttemptResult
+from ..taskcore.execution.steps import Steps
+from ..worker.interrupted import JobInterrupted
+from ..worker.outcomes import (
+    Outcome,
+    is_final_error,
+    outcome_of_return,
+    send_now,
+    unlogged_outcome_of,
+)
+from .connections import driver_status, overwrite
+from .database import alias
+from .declarations import declared_middleware
+from .execution import call_task, default_locale, running_result
+from .framework import TaskError, TaskResult, TaskResultStatus, normalize_json
+from .history import covers
+from .inline import savepoints
+from .job_store import join_transactions
+from .lifespans import using_lifespan_loop
+from .middleware import run_inside
+from .return_values import ReturnValue
+from .signals import has_finished_receivers, send_finished, send_started
+
+_reporting = Lock()
+
+
+def execute(task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
+    """Make one attempt. `function` takes the task's arguments and runs it to the end."""
+    join_transactions(job)
+    with default_locale(), using_lifespan_loop():
+        _DjangoSteps(task, job, function).run(job)
+
+
+class _DjangoSteps(Steps):
+    """Adds Django's signals to one attempt, and keeps sync middleware in the task's thread."""
+
+    def __init__(self, task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
+        self._result = running_result(task, job, timezone.now())
+        if job._is_in_test:
+            job._state.task_result = self._result
+        super().__init__(
+            getattr(task, "stored_name", None) or job.payload[TASK_KEY],
+            partial(call_task, task, function, self._result),
+            declared_middleware(),
+            getattr(task, "retry_on", None),
+            partial(ReturnValue, task),
+            on_start=partial(send_started, type(task.get_backend()), self._result),
+        )
+
+    def _call_in_middleware(self, job: JobHandle[Any], result: AttemptResult | None) -> None:
+        run_inside(self.middleware, self._context(job), partial(self._call, job, result))
+
+    def run(self, job: JobHandle[Any]) -> None:
+        token = _current_job.set(job)  # for the receivers
+        try:
+            super().run(job)
+        except BaseException as error:
+            self._finish(job, error)
+            raise
+        else:
+            self._finish(job, None)
+        finally:
+            _current_job.reset(token)
+
+    def _finish(self, job: JobHandle[Any], error: BaseException | None) -> None:
+        if job._is_in_test:  # the caller settles the job, in this thread
+            job._state.on_settled = partial(copy_context().run, _finish_in_test, job, self._result)
+        else:
+            finish_attempt(job, self._result, error)
+
+
+def _finish_in_test(*arguments: Any) -> None:
+    # The savepoints keep a receiver's failed query from breaking the caller's transaction.
+    with savepoints(), using_lifespan_loop():
+        finish_attempt(*arguments)
+
+
+def finish_attempt(
+    job: JobHandle[Any],
+    result: TaskResult,
+    error: BaseException | None,
+    outcome: Outcome | None = None,
+) -> None:
+    """Send task_finished once, although a handler and the worker may both report its end.
+
+    Receivers expect the task's thread and context, so a handler calls this before it returns, and
+    has no concluded `outcome` yet.
+    """
+    state, sender = job._state, type(result.task.get_backend())
+    with _reporting:
+        if state.is_reported:
+            return
+        state.is_reported = True
+    has_receivers = has_finished_receivers(sender)
+    if state.result_text and (job._result is None or job._result.late_error):
+        overwrite(result, _return_value=json_value(state.result_text))
+    outcome = outcome or _own_outcome(job, error, has_receivers)
+    if outcome.call == "ack":
+        with suppress(Exception):  # receivers also get a value that is not valid JSON
+            overwrite(result, _return_value=normalize_json(result._return_value))
+        overwrite(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
+        send_finished(sender, result)
+    elif outcome.call == "release" and isinstance(error, Snooze | None):
+        return  # the task has neither failed nor finished
+    elif outcome.is_lost and has_receivers and _gets_notice(job):
+        return
+    elif outcome.is_lost and error is None:
+        lost = CancelledError("the job was cancelled, or its claim expired")
+        finish_failed(result, lost, logging.INFO)
+    else:
+        if error is None:
+            error = (Fail if outcome.call == "fail" else Retry)(state.error or outcome.error or "")
+        finish_failed(result, error, logging.INFO if _is_deliberate(job, error) else logging.ERROR)
+
+
+def _own_outcome(job: JobHandle[Any], error: BaseException | None, sends: bool) -> Outcome:
+    """Return the outcome of a handler that is about to end. Sending it now costs a commit."""
+    claimed, state = ClaimedJob(job, 0.0), job._state
+    if sends:
+        job._mark_reported()
+    if error is None:
+        outcome = outcome_of_return(claimed)
+    elif (state.interruption or state.is_cancelled) and state.timeout is None:
+        return Outcome(claimed, "release", is_lost=True)
+    elif isinstance(error, Snooze):  # only the database knows if an earlier call has committed
+        sends = sends and job._settled_by is not None
+        outcome = Outcome(claimed, "release", delay_s=getattr(error, "delay_s", None))
+    else:
+        sends = sends and is_final_error.get(lambda *_: False)(job, error)
+        outcome = unlogged_outcome_of(claimed, error, traceback=sends)
+    # A transaction that the task has left open may hold a lock that the call needs.
+    if sends and driver_status(connections[alias()]) != "INTRANS":
+        with suppress(Exception):  # the worker sends the outcome again, and logs any error
+            _send(job, outcome)
+            return outcome
+    if error is None and (job._settled_by or job._was_rejected):
+        outcome.conclude(is_accepted=False)
+    return outcome
+
+
+def _send(job: JobHandle[Any], outcome: Outcome) -> None:
+    job._announce_settling()
+    state, was_timed = job._state, job._state.is_timed
+    state.is_sent, state.is_timed = True, False  # a slow database must not run the task again
+    try:
+        send_now(cast(Any, job._store)._sync_store, outcome)
+    except StoreClosed:  # the worker has released the job and exited
+        outcome.conclude(is_accepted=False)
+    except Exception as error:
+        state.is_sent = False
+        if isinstance(error, Unavailable) and not (job._settled_by or job._was_rejected):
+            job._record_settled(outcome.call, True)  # only the reply may have been lost
+        raise
+    finally:
+        state.is_timed = was_timed
+    job._record_settled(outcome.call, not outcome.is_lost)
+    object.__setattr__(job, "_result", None)
+
+
+def _gets_notice(job: JobHandle[Any]) -> bool:
+    """True if the job dies of its lapsed claim, so that `report_death` will send the signal."""
+    if job._is_in_test:
+        return False
+    store = cast(Any, job._store)._sync_store
+    with suppress(Exception):
+        record = store.queue(job.queue).get_job(job.id)
+        if record and record.attempts == job.attempts and record.claim_expires_at:
+            is_last = record.condition == "lapsed" and job.counted_attempt >= job.max_attempts
+            is_dead = record.last_error in ("expired", "max attempts exceeded")
+            if is_last or is_dead or record.condition == "expired":
+                settings = store._execute(store._calls.queue_settings)
+                return covers([queue for queue, _, notices in settings if notices], job.queue)
+    return False
+
+
+def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
+    """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
+    retried: tuple[type[BaseException], ...] = (Retry, *(job._state.retry_on or ()))
+    if isinstance(error, retried) and not isinstance(error, Fail) and job._state.timeout is None:
+        return job.counted_attempt < job.max_attempts
+    is_cancelled = isinstance(error, CancelledError) and job._state.is_cancelled
+    return is_cancelled or isinstance(error, JobInterrupted)
+
+
+def finish_failed(
+    result: TaskResult, error: BaseException, level: int, at: datetime | None = None
+) -> None:
+    """Send task_finished for a failure, which Django logs at this level."""
+    path, traceback = f"{type(error).__module__}.{type(error).__qualname__}", error.__traceback__
+    text = "".join(format_exception(error))
+    result.errors.append(TaskError(exception_class_path=path, traceback=text))
+    overwrite(result, status=TaskResultStatus.FAILED, finished_at=at or timezone.now())
+    try:
+        raise error
+    except BaseException:  # receivers read the exception from sys.exc_info()
+        error.with_traceback(traceback or error.__traceback__)
+        send_finished(type(result.task.get_backend()), result, level)
