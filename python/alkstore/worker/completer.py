@@ -45,6 +45,8 @@ class Completer:
             self._pending.append(outcome)
             if outcome.result:
                 self._result_bytes += len(outcome.result.text or "")
+            if len(self._pending) > 1:
+                return False
             due_at = time.monotonic() + _BATCH_WINDOW_S
             starts_batch = due_at < self._due_at
             if starts_batch:

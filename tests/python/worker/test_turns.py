@@ -235,7 +235,7 @@ def test_a_locked_tenant_keeps_its_turn_under_a_shared_limit_unless_it_stays_loc
     heads = []
     for reason in ["shared_limit"] + ["locked"] * 10:
         reply = ([], {first.queue: reason}, {})
-        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, {})
+        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, Round({}))
         heads.append(first.group.due[0])
     assert heads == [first] * 10 + [second]
 
@@ -245,5 +245,5 @@ def test_a_refused_tenant_that_an_executor_pauses_does_not_hold_the_others(local
     first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
     state._record_listing(listed, time.monotonic())
     reply = ([], {first.queue: "shared_limit"}, {})
-    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, {})
+    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, Round({}))
     assert state.rotation.upcoming(time.monotonic(), {first.queue}) == [second]

@@ -19,6 +19,7 @@ from alkstore.taskcore.deploy.startup import Startup
 from alkstore.taskcore.schedules.periodic import maintain, register, stored_schedules
 from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
 from alkstore.tasks import App, Cron
+from alkstore.worker import HandlerLookup
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.python.conftest import Databases
@@ -186,3 +187,18 @@ def test_declarations_are_stored_and_restored_behind_pgbouncer(poolers, pg_url, 
         restorer.check()
         restorer.check()
         assert sorted(stored_schedules(app.store)[1]) == ["shop:a", "shop:b"]
+
+
+@pytest.mark.parametrize("mode", ["transaction", "statement"])
+def test_results_go_with_their_acks_behind_pgbouncer(
+    poolers: dict[str, PgBouncer], pg_url: str, mode: str, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.delattr(JobHandle, "_call")  # no job may make a call of its own
+    with alkstore.open(pg_url) as direct, closing(App(pg_url)) as app:
+        direct.queue("default").set_history(600)
+        double = app.task(lambda n: 2 * n, name="double", keep_result=True)
+        ids = [double.enqueue(n) for n in range(20)]
+        with alkstore.open(pooled(poolers, mode, pg_url)) as store:
+            handlers = {"default": HandlerLookup(app._router())}
+            alkstore.Worker(store, handlers, burst=True).run()
+        assert [double.get_status(each).result for each in ids] == [*range(0, 40, 2)]
