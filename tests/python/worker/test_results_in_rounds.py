@@ -84,7 +84,7 @@ def test_a_result_outlasts_an_outage_and_a_lost_reply(store, monkeypatch, caplog
     with monkeypatch.context() as patch:
         patch.setattr(store._engine, "run_round", failing)
         completer.flush(store._engine)
-    assert completer.is_in_outage() is (kind is not OSError)
+    assert completer.is_in_outage() is (kind is not OSError and not store._engine.is_router)
     completer.flush(store._engine, everything=True)
     assert stored(store, claims) == [("succeeded", 1)]
     assert not completer.is_in_outage()
