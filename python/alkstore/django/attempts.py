@@ -150,7 +150,8 @@ def _own_outcome(job: JobHandle[Any], error: BaseException | None, sends: bool) 
         sends = sends and job._settled_by is not None
         outcome = Outcome(claimed, "release", delay_s=getattr(error, "delay_s", None))
     else:
-        sends = sends and is_final_error.get(lambda *_: False)(job, error)
+        is_final = is_final_error.get(None)
+        sends = sends and is_final is not None and is_final(job, error)
         outcome = unlogged_outcome_of(claimed, error, traceback=sends)
     # A transaction that the task has left open may hold a lock that the call needs.
     if sends and driver_status(connections[alias()]) != "INTRANS":

@@ -231,7 +231,7 @@ class Tasks(TestCase):
         overrun.using(max_attempts=1).enqueue(False)
         with self.assertLogs(level="ERROR") as logs, self.assertRaises(TimeoutError):
             run_tasks()
-        assert ["Traceback" in text for text in logs.output] == [False, True]
+        assert ["Traceback" in text for text in logs.output] == [True, False]
         assert all(record.exc_info for record in logs.records)  # for error reporters
 
     @skipUnless(connection.vendor == "postgresql", "SQLite has no roles")
