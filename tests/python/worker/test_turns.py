@@ -11,6 +11,7 @@ import pytest
 
 import alkstore
 from alkstore import Worker
+from alkstore.calls import Round
 from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.consume import claimers
 from alkstore.consume.claimers import Claimers
@@ -219,7 +220,7 @@ def test_the_work_of_a_round_does_not_grow_with_the_due_or_waiting_tenants(local
             stack.callback(sys.settrace, sys.gettrace())
             sys.settrace(trace)
             for _ in range(20):
-                state.request(session, divide(10, 10, state.due(), 0), {})
+                state.request(session, divide(10, 10, state.due(), 0), Round({}))
                 state.defer()
                 state.due_in_s()
         return len(events)
@@ -234,7 +235,7 @@ def test_a_locked_tenant_keeps_its_turn_under_a_shared_limit_unless_it_stays_loc
     heads = []
     for reason in ["shared_limit"] + ["locked"] * 10:
         reply = ([], {first.queue: reason}, {})
-        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, {})
+        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, Round({}))
         heads.append(first.group.due[0])
     assert heads == [first] * 10 + [second]
 
@@ -244,5 +245,5 @@ def test_a_refused_tenant_that_an_executor_pauses_does_not_hold_the_others(local
     first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
     state._record_listing(listed, time.monotonic())
     reply = ([], {first.queue: "shared_limit"}, {})
-    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, {})
+    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, Round({}))
     assert state.rotation.upcoming(time.monotonic(), {first.queue}) == [second]
