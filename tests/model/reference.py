@@ -675,6 +675,13 @@ class Model(Streams):
             raise InvalidOption
         if job := self.held(queue, id, attempt):
             job.has_reported, job.staged = True, (attempt, result, error)
+        elif result is None and error is not None:
+            for record in (r for r in self.history if r[:4] == (id, queue, attempt, "done")):
+                kept = (each for each in self.status_records if each.job_id == id)
+                status = next(kept, Status.of_record(record))
+                if (status.result, status.result_error) == (None, None):
+                    until = self.status_records.pop(status, self.history[record])
+                    self.status_records[status._replace(result_error=error)] = until
         return job is not None
 
     def record_status(self, job: Job, outcome: str) -> None:

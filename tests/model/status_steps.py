@@ -36,6 +36,8 @@ class StatusSteps(ClaimSteps):
             (self.set_result if has_result else self.set_progress)(rng, handle)
             if rng.random() < 0.5:
                 rng.choice((self.ack, self.release))(rng, handle)
+                if handle[1] % 2:
+                    self.report("set_result", handle, None, "too late")
 
     def get_status(self, rng: Random) -> None:
         self.compare_status(self.choose_queue(rng))

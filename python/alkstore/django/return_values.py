@@ -73,9 +73,6 @@ class ReturnValue(AttemptResult):
         self._keep = False
         return encoded
 
-    def _send(self, job: JobHandle[Any]) -> bool:
-        return bool(JoiningStore(job)._execute(partial(self._call, job)))
-
     def _failure_level(self) -> int:
         if self._keep:
             return logging.ERROR
@@ -92,7 +89,7 @@ def _has_history(job: JobHandle[Any]) -> bool:
     if is_expected or job._is_in_test or monotonic() >= read_at + _CACHE_S:
         try:
             queues = stored_history(store)
-        except Exception:  # storing the value has its own retries
-            return is_expected or covers(queues, job.queue)
+        except Exception:  # in doubt, the value goes with the ack
+            return is_expected or read_at == -math.inf or covers(queues, job.queue)
         _history[store] = monotonic(), queues
     return covers(queues, job.queue)

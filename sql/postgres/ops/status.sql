@@ -53,7 +53,7 @@ BEGIN
       SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error
       FROM alkstore._dead_job d WHERE d.id = get_status.job_id
       UNION ALL
-      SELECT 3, k.queue, k.state, k.attempt, k.created_at, k.run_at, k.started_at, k.ended_at, NULL::text
+      SELECT 3, k.queue, k.state, k.attempt, nullif(k.created_at, 'epoch'), k.run_at, k.started_at, k.ended_at, NULL::text
       FROM alkstore._status k WHERE k.job_id = get_status.job_id
       UNION ALL
       (SELECT 4, a.queue, CASE a.outcome WHEN 'done' THEN 'succeeded' WHEN 'cancelled' THEN 'cancelled' END, a.attempt,

@@ -43,7 +43,7 @@ FROM (
   UNION ALL
   SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
   UNION ALL
-  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, CAST(NULL AS TEXT)
+  SELECT id, +queue, +state, attempts, CAST(nullif(created_at, 0) AS INTEGER), run_at, started_at, ended_at, CAST(NULL AS TEXT)
   FROM __alkstore_status WHERE state IS NOT NULL
   UNION ALL
   SELECT

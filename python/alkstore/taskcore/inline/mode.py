@@ -20,7 +20,7 @@ from ..deploy.settings import QueueSettings
 from ..execution.attempts import log
 from ..execution.dead_jobs import is_notice
 from .caller import Caller
-from .direct import await_handler, settle_failure
+from .direct import await_handler, settle
 from .jobs import Family, OwnJobs
 from .joined import joined
 from .lifespan import SharedLifespan
@@ -186,18 +186,14 @@ class _Run:
             else:
                 check_result(copy_context().run(route.handler, job))
         except BaseException as error:
-            is_retried = settle_failure(self.store, job, error, self.lifespan, inline=True)
+            is_retried = settle(self.store, job, error, self.lifespan, inline=True)
             if not isinstance(error, Exception):
                 raise
-            if is_retried and job._settled_by:  # that call may have been rolled back
-                record = self.store.queue(job.queue).get_job(job.id)
-                is_retried = record is not None and record.state != "dead"
             if not is_retried and not isinstance(error, Retry | Snooze | Fail):
                 self.family.errors.append(error)
             may_be_dead = not is_retried and not isinstance(error, Snooze)
         else:
-            self.store._execute(lambda: job._call("ack"))
-            is_retried = job._settled_by == "retry"
+            is_retried = settle(self.store, job, None, self.lifespan, inline=True)
             may_be_dead = job._settled_by in ("retry", "fail")
         hook = self._tasks.settings.hook
         if (
