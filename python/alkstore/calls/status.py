@@ -74,11 +74,22 @@ class Status(Generic[R_co]):
     batch: BatchStatus | None
     """The counts of the job's children, if it is a parent."""
 
+    @property
+    def raw_result(self) -> Any:
+        """The result as decoded JSON, even if it does not match the task's return annotation."""
+        return vars(self).get("_raw_result", self.result)
+
 
 STATUS_COLUMNS = (*Status.__match_args__[:-1], *BATCH_COLUMNS.split(", ")[:-1], "batch_state")
 
 
-class ChildResult(NamedTuple):
+# A subclass of a named tuple can have attributes that are not among its items.
+class ChildResult(
+    NamedTuple(
+        "ChildResult",
+        [("job_id", int), ("queue", str), ("result", Any), ("result_error", str | None)],
+    )
+):
     """An item of `JobHandle.child_results()`, as a named tuple."""
 
     job_id: int
@@ -89,6 +100,11 @@ class ChildResult(NamedTuple):
     """The child's result."""
     result_error: str | None
     """Why the child has no result, for example because its history was purged, or None."""
+
+    @property
+    def raw_result(self) -> Any:
+        """The result as decoded JSON, even if it does not match the task's return annotation."""
+        return vars(self).get("_raw_result", self.result)
 
 
 class Counts(NamedTuple):

@@ -77,7 +77,10 @@ BEGIN
 EXCEPTION
   WHEN invalid_text_representation THEN
     GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
-    RAISE EXCEPTION 'invalid_payload: the payload is not JSON' USING ERRCODE = 'AK002', HINT = detail;
+    -- The rest of the detail quotes the payload, which must stay out of logs. A translated detail does not match.
+    detail := substring(detail FROM '^(The input string ended unexpectedly|Character with value 0x.. must be escaped|Expected (?:"."|[a-zA-Z ])+)');
+    RAISE EXCEPTION 'invalid_payload: the payload is not JSON'
+      USING ERRCODE = 'AK002', HINT = coalesce(detail, 'Check its quotes, numbers and escape sequences') || '.';
   WHEN statement_too_complex THEN
     RAISE EXCEPTION 'invalid_payload: the payload is nested too deeply'
       USING ERRCODE = 'AK002', HINT = 'Use at most 500 levels of arrays and objects.';

@@ -6,7 +6,8 @@
 -- - `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
 -- - `run_at`: the Unix timestamp in seconds before which the job does not run. Default: now.
 -- - `priority`: jobs with a higher priority are claimed first. Default: 0.
--- - `expires_s`: seconds from now after which the job is no longer claimed. Default: no expiry.
+-- - `expires_s`: seconds from now within which the job must finish. After that it is not claimed, and a sweep
+--   dead-letters it even if it is running. Default: no expiry.
 -- - `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
 -- - `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
 -- - `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.

@@ -57,15 +57,16 @@ def running_job() -> JobHandle[Any] | None:
 def name_in(payload: Any) -> str:
     """Check the structure of a payload, and return the name of its task."""
     if not isinstance(payload, dict) or not isinstance(name := payload.get(TASK_KEY), str):
+        found = "an object without one" if isinstance(payload, dict) else type(payload).__name__
         raise InvalidPayload(
             "invalid_payload: the payload must be a JSON object with the task's name as "
-            f'"task", not {short_repr(payload)}'
+            f'"task", not {found}'
         )
     for key, kind, json_kind in _OPTIONAL_KEYS:
         if (value := payload.get(key)) is not None and not isinstance(value, kind):
             raise InvalidPayload(
                 f'invalid_payload: "{key}" of task {short_repr(name)} must be a JSON '
-                f"{json_kind}, not {short_repr(value)}"
+                f"{json_kind}, not {type(value).__name__}"
             )
     return name
 

@@ -41,7 +41,9 @@ def restored(kept: Kept, codec: ResultCodec | None) -> Kept:
         changes = {"result": codec.restore(kept.result)}
     except InvalidPayload as error:
         changes = {"result": None, "result_error": f"the result cannot be restored: {error}"}
-    return replace(kept, **changes) if isinstance(kept, Status) else kept._replace(**changes)
+    copy = replace(kept, **changes) if isinstance(kept, Status) else kept._replace(**changes)
+    vars(copy)["_raw_result"] = kept.result
+    return copy
 
 
 class AttemptResult:

@@ -258,11 +258,13 @@ END $$;
 SELECT is(
   ARRAY(SELECT pg_temp.refusal('alkstore.' || call) FROM unnest(ARRAY[
     $$ enqueue(repeat('x', 256), '1') $$, $$ enqueue('__alkstore_x', '1') $$, $$ enqueue('q', NULL) $$, $$ enqueue('q', '[1,') $$,
-    $$ enqueue('q', '1', delay_s => -1) $$]) call),
+    $$ enqueue('q', 'private') $$, $$ enqueue('q', '[1 "private"]') $$, $$ enqueue('q', '1', delay_s => -1) $$]) call),
   ARRAY['AK001 invalid_name: queue must be text of 1 to 255 bytes / The value has 256 bytes.',
     'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_ / The value is ''__alkstore_x''.',
     'AK002 invalid_payload: the payload is NULL / To pass the JSON value null, use the string ''null''.',
     'AK002 invalid_payload: the payload is not JSON / The input string ended unexpectedly.',
+    'AK002 invalid_payload: the payload is not JSON / Check its quotes, numbers and escape sequences.',
+    'AK002 invalid_payload: the payload is not JSON / Expected "," or "]".',
     'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647 / The value is -1.'],
   '[refusals] a validation error has a code and says what is wrong');
 
