@@ -671,7 +671,7 @@ class Model(Streams):
     def set_result(
         self, queue: str, id: int, attempt: int, result: str | None, error: str | None
     ) -> bool:
-        if not self.keep_s(queue):
+        if not self.keep_s(queue) and (result is not None or id not in self.children):
             raise InvalidOption
         if job := self.held(queue, id, attempt):
             job.has_reported, job.staged = True, (attempt, result, error)

@@ -27,8 +27,10 @@ def check_waiting(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         starts = [life.started for life in job.lives if life.started < math.inf]
         stats["revived parents that started"] += len(starts) > 1
         for child in job.children if starts else ():
+            # A released parent waits again, and accepts the continuations of revived children.
+            is_closed = job.first("released", after=starts[-1]) == math.inf
             if any(life.established < n < life.removed for life in child.lives for n in starts) or (
-                starts[-1] < child.first("added") < job.lives[len(starts) - 1].removed
+                is_closed and starts[-1] < child.first("added") < job.lives[len(starts) - 1].removed
             ):
                 yield f"{job} was claimed before its child, {child}, had ended"
             stats["revived children that were waited for"] += any(

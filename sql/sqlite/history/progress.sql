@@ -80,7 +80,7 @@ BEGIN
   WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
   INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
   SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
-  WHERE coalesce(
+  WHERE (NEW.result NOTNULL OR NOT EXISTS (SELECT 1 FROM alkstore_child_jobs WHERE job_id = NEW.job_id)) AND coalesce(
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
   INSERT INTO __alkstore_status(id, queue, created_at, state, attempts, run_at, started_at, ended_at, prune_at, result_error)

@@ -47,3 +47,18 @@ def test_a_purged_result_has_an_error(engine_app, seen):
     engine_app.store.queue("default").purge_history(0)
     drain(engine_app)
     assert seen == [MISSING]
+
+
+def test_a_result_has_an_error_if_history_is_turned_off_while_the_child_runs(engine_app):
+    seen = []
+    engine_app.history(keep_s=600)
+
+    @engine_app.task(keep_result=True)
+    def part() -> int:
+        engine_app.store.queue("default").set_history(None)
+        return 1
+
+    total = engine_app.task(lambda: seen.extend(current_job().child_results()), name="total")
+    total.after([part.prepare()]).enqueue()
+    engine_app.worker(burst=True).run()
+    assert [child[2:] for child in seen] == [MISSING]

@@ -1,6 +1,6 @@
 -- The results of a parent's children.
 BEGIN;
-SELECT plan(12);
+SELECT plan(13);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -241,6 +241,18 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect($$ SELECT state, total, succeeded, cancelled FROM alkstore.batches $$, 'waiting|2|2|0');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
 SELECT pg_temp.verdict('[child-results] a result is reported as missing if history was turned off before the ack');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '0');
+SELECT alkstore.enqueue('c', '0');
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
+SELECT alkstore.set_result('c', 2, 1, NULL, 'no history');
+SELECT alkstore.ack('c', 2, 1);
+SELECT pg_temp.expect(
+  $$ SELECT * FROM alkstore.get_child_results('p', 1) $$,
+  '2|c|NULL|the result is missing: its history was deleted or turned off');
+SELECT pg_temp.verdict('[child-results] a child can report an error without history');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -347,3 +347,15 @@ SELECT state, total, succeeded, cancelled FROM alkstore_batches;
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
+
+-- [child-results] a child can report an error without history
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 2
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('c', 2, 1, NULL, 'no history');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 1);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 2|c|NULL|the result is missing: its history was deleted or turned off
