@@ -15,7 +15,7 @@ CREATE TYPE alkstore.child_result AS (
 COMMENT ON TYPE alkstore.child_result IS 'The result of `get_child_results`.
 
 - `job_id`, `queue`: the child.
-- `result`, `result_error`: the values that the child passed to `set_result`.';
+- `result`, `result_error`: the values that the child passed to `set_result`, or an error if they were deleted.';
 
 CREATE TYPE alkstore.claim_result AS (
 	job_id bigint,
@@ -586,6 +586,16 @@ BEGIN
   RETURN renamed = cardinality(ids);
 END $$;
 
+CREATE FUNCTION alkstore._awaited_results(job_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT s.job_id FROM (SELECT o.job_id, o.parent_id FROM alkstore._status o WHERE o.job_id = ANY (job_ids) OFFSET 0) s
+    WHERE (SELECT true FROM alkstore._batch b WHERE b.job_id = s.parent_id)
+      AND (SELECT d.prune_at < moment FROM alkstore._dead_job d WHERE d.id = s.parent_id) IS NOT TRUE);
+END $$;
+
 CREATE FUNCTION alkstore._backoff_s(base bigint, attempt bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
@@ -1062,7 +1072,10 @@ BEGIN
 EXCEPTION
   WHEN invalid_text_representation THEN
     GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL;
-    RAISE EXCEPTION 'invalid_payload: the payload is not JSON' USING ERRCODE = 'AK002', HINT = detail;
+    -- The rest of the detail quotes the payload, which must stay out of logs. A translated detail does not match.
+    detail := substring(detail FROM '^(The input string ended unexpectedly|Character with value 0x.. must be escaped|Expected (?:"."|[a-zA-Z ])+)');
+    RAISE EXCEPTION 'invalid_payload: the payload is not JSON'
+      USING ERRCODE = 'AK002', HINT = coalesce(detail, 'Check its quotes, numbers and escape sequences') || '.';
   WHEN statement_too_complex THEN
     RAISE EXCEPTION 'invalid_payload: the payload is nested too deeply'
       USING ERRCODE = 'AK002', HINT = 'Use at most 500 levels of arrays and objects.';
@@ -1564,12 +1577,33 @@ CREATE FUNCTION alkstore._delete_statuses(job_ids bigint[], n bigint) RETURNS bi
     LANGUAGE plpgsql
     AS $$
 DECLARE
-  deleted bigint;
+  ids bigint[];
+  parents bigint[];
+  queues text[];
+  lost record;
 BEGIN
-  DELETE FROM alkstore._status s
-  WHERE s.job_id = ANY (ARRAY(SELECT l.job_id FROM alkstore._status l WHERE l.job_id = ANY (job_ids) LIMIT n FOR UPDATE SKIP LOCKED));
-  GET DIAGNOSTICS deleted = ROW_COUNT;
-  RETURN deleted;
+  SELECT coalesce(array_agg(k.job_id), '{}'), array_agg(DISTINCT k.parent_id) FILTER (WHERE k.parent_id IS NOT NULL) INTO ids, parents
+  FROM (
+    SELECT l.job_id, l.parent_id FROM alkstore._status l
+    WHERE l.job_id = ANY (job_ids) AND CASE
+      WHEN (SELECT b.job_id FROM alkstore._batch b WHERE b.job_id = l.parent_id) IS NULL THEN true
+      WHEN (SELECT p.id FROM alkstore._job p WHERE p.id = l.parent_id) IS NULL
+        THEN (SELECT true FROM alkstore._batch b WHERE b.job_id = l.parent_id FOR KEY SHARE SKIP LOCKED)
+      ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED) END
+    LIMIT n
+    FOR UPDATE SKIP LOCKED) k;
+  IF parents IS NOT NULL THEN
+    FOR lost IN
+      SELECT s.* FROM (SELECT o.job_id, o.parent_id, o.queue FROM alkstore._status o WHERE o.job_id = ANY (ids) OFFSET 0) s
+      WHERE (SELECT true FROM alkstore._batch b WHERE b.job_id = s.parent_id)
+    LOOP
+      PERFORM alkstore._lose_result(lost.job_id, lost.parent_id, lost.queue);
+    END LOOP;
+    queues := ARRAY(SELECT p.queue FROM alkstore._job p WHERE p.id = ANY (parents));
+    PERFORM alkstore._wake(q.queue) FROM (SELECT DISTINCT unnest(queues)) q (queue);  -- claims skip the parents until this transaction ends
+  END IF;
+  DELETE FROM alkstore._status s WHERE s.job_id = ANY (ids);
+  RETURN cardinality(ids)::bigint;
 END $$;
 
 CREATE FUNCTION alkstore._doctor_jobs() RETURNS TABLE(severity text, finding text, subject text, since timestamp with time zone, detail text, remedy text)
@@ -1697,6 +1731,7 @@ CREATE FUNCTION alkstore._end_statuses(job_ids bigint[], children bigint[]) RETU
 DECLARE
   parents jsonb := jsonb_object(children::text[]);  -- a lookup in the array would be quadratic
   last record;
+  dropped record;
   is_acked boolean;
   parent bigint;
 BEGIN
@@ -1716,7 +1751,14 @@ BEGIN
       parent_id = CASE WHEN is_acked AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) THEN parent END
     WHERE s.job_id = last.job_id;
   END LOOP;
-  DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL;
+  FOR dropped IN
+    DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL
+    RETURNING s.job_id, s.queue, s.result IS NOT NULL OR s.result_error IS NOT NULL AS had_result
+  LOOP
+    IF dropped.had_result THEN  -- history was turned off
+      PERFORM alkstore._lose_result(dropped.job_id, (parents ->> dropped.job_id::text)::bigint, dropped.queue);
+    END IF;
+  END LOOP;
 END $$;
 
 CREATE FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) RETURNS void
@@ -1897,6 +1939,31 @@ BEGIN
   RETURN (cardinality(live) + cardinality(dead))::bigint;
 END $$;
 
+CREATE FUNCTION alkstore._erase_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS boolean
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  form text := alkstore._parent_queue_form();
+  ids bigint[] := alkstore._find_parent_queues(suffix, passed, last_id);
+  queues text[];
+BEGIN
+  IF ids = '{}' THEN
+    RETURN true;
+  END IF;
+  WITH changed AS (
+    UPDATE alkstore._job j SET payload = regexp_replace(j.payload::text, form, '}')::json
+    WHERE j.id = ANY (ARRAY(SELECT l.id FROM alkstore._job l WHERE l.id = ANY (ids) FOR NO KEY UPDATE SKIP LOCKED))
+    RETURNING j.queue
+  )
+  SELECT array_agg(DISTINCT c.queue) INTO queues FROM changed c;
+  PERFORM alkstore._wake(q.queue) FROM unnest(queues) q (queue);  -- claims skip the jobs until this transaction ends
+  UPDATE alkstore._dead_job d SET payload = regexp_replace(d.payload::text, form, '}')::json
+  WHERE d.id = ANY (ARRAY(SELECT l.id FROM alkstore._dead_job l WHERE l.id = ANY (ids) FOR UPDATE SKIP LOCKED));
+  UPDATE alkstore._attempt a SET payload = regexp_replace(a.payload::text, form, '}')::json
+  WHERE a.ctid = ANY (ARRAY(SELECT l.ctid FROM alkstore._attempt l WHERE l.job_id = ANY (ids) AND l.payload IS NOT NULL FOR UPDATE SKIP LOCKED));
+  RETURN alkstore._find_parent_queues(suffix, passed, last_id) = '{}';
+END $$;
+
 CREATE FUNCTION alkstore._erase_serial(suffix text, job_ids bigint[], n bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
@@ -2041,6 +2108,10 @@ BEGIN
   remaining := (SELECT e.job_id FROM alkstore._find_erasable(suffix, passed, last_id, 1) e);
 END $$;
 
+CREATE FUNCTION alkstore._extended_until(ended_at timestamp with time zone, moment timestamp with time zone) RETURNS timestamp with time zone
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT to_timestamp(date_part('epoch', moment - to_timestamp(0)) + least(date_part('epoch', moment - ended_at), 86400)) $$;
+
 CREATE FUNCTION alkstore._find_erasable(suffix text, passed bigint, last_id bigint, n bigint) RETURNS TABLE(job_id bigint, kind text, queue text)
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2065,6 +2136,33 @@ BEGIN
   END
   ORDER BY r.id
   LIMIT n;
+END $$;
+
+CREATE FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS bigint[]
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  form text := alkstore._parent_queue_form();
+  parent record;
+  ids bigint[] := '{}'::bigint[];
+BEGIN
+  FOR parent IN
+    SELECT substring(right(r.payload::text, 1600), form) AS queue, array_agg(r.id) AS ids
+    FROM (
+      SELECT j.id, j.payload FROM alkstore._job j
+      UNION ALL SELECT d.id, d.payload FROM alkstore._dead_job d
+      UNION ALL SELECT a.job_id, a.payload FROM alkstore._attempt a) r
+    WHERE r.id > passed AND r.id <= last_id AND r.payload::text COLLATE "C" LIKE '{"task":%, "parent_queue": "%"}'
+    GROUP BY 1
+  LOOP
+    BEGIN
+      IF alkstore._is_of_tenant(parent.queue::json #>> '{}', suffix) THEN
+        ids := ids || parent.ids;
+      END IF;
+    EXCEPTION WHEN data_exception OR feature_not_supported THEN  -- a string that text cannot hold is not a queue's name
+    END;
+  END LOOP;
+  RETURN ids;
 END $$;
 
 CREATE TABLE alkstore._schedule (
@@ -2259,7 +2357,7 @@ DECLARE
   held bigint[] := '{}'::bigint[];
 BEGIN
   FOREACH parent IN ARRAY parent_ids LOOP
-    SELECT b.marked_at IS NOT NULL, b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = parent)
+    SELECT b.marked_at IS NOT NULL, (SELECT j.attempts > j.released FROM alkstore._job j WHERE j.id = parent)
     INTO is_marked, has_started
     FROM alkstore._batch b WHERE b.job_id = parent
     FOR UPDATE SKIP LOCKED;
@@ -2559,6 +2657,17 @@ BEGIN
       FROM (SELECT o.parent_id, o.watched FROM alkstore._child o WHERE o.job_id = c.job_id FOR UPDATE SKIP LOCKED) l) IS NULL);
 END $$;
 
+CREATE FUNCTION alkstore._lose_result(child bigint, parent bigint, child_queue text) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  PERFORM FROM alkstore._batch b WHERE b.job_id = parent;
+  IF FOUND THEN
+    INSERT INTO alkstore._child (job_id, parent_id, watched, queue, outcome) VALUES (child, parent, false, child_queue, 'lost')
+    ON CONFLICT DO NOTHING;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) RETURNS bigint[]
     LANGUAGE plpgsql
     SET enable_seqscan TO 'off'
@@ -2668,9 +2777,7 @@ BEGIN
       RAISE EXCEPTION 'invalid_option: a job with a serial_key cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It would block the later jobs with the same serial_key.';
     END IF;
-    PERFORM FROM alkstore._job j
-    WHERE j.id = _move_to.job_id AND j.gated
-      AND j.attempts = coalesce((SELECT b.earlier_attempts FROM alkstore._batch b WHERE b.job_id = j.id), 0);
+    PERFORM FROM alkstore._job j WHERE j.id = _move_to.job_id AND j.gated AND j.attempts = j.released;
     IF FOUND AND alkstore._has_live_child(job_id) THEN
       RAISE EXCEPTION 'invalid_option: a job that waits for children cannot be delayed'
         USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';
@@ -2806,6 +2913,10 @@ CREATE FUNCTION alkstore._pages_read() RETURNS bigint
     + pg_stat_get_xact_blocks_fetched('alkstore._job_ready'::regclass)
     + pg_stat_get_xact_blocks_fetched('alkstore._job_due'::regclass)
 $$;
+
+CREATE FUNCTION alkstore._parent_queue_form() RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $_$ SELECT E', "parent_queue": ("(?:[^"\\\\]|\\\\.)*")[}]$'::text $_$;
 
 CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
     LANGUAGE sql IMMUTABLE
@@ -3163,6 +3274,7 @@ CREATE FUNCTION alkstore._purge_batch(parent bigint, n bigint) RETURNS bigint
 DECLARE
   children bigint;
   dead bigint;
+  cancelled bigint;
   tallies bigint;
   tallied bigint;
 BEGIN
@@ -3172,7 +3284,8 @@ BEGIN
       SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = parent ORDER BY l.outcome, -l.job_id LIMIT n FOR UPDATE SKIP LOCKED))
     RETURNING c.outcome
   )
-  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead') INTO children, dead FROM purged p;
+  SELECT count(*), count(*) FILTER (WHERE p.outcome = 'dead'), count(*) FILTER (WHERE p.outcome NOT IN ('dead', 'lost'))
+  INTO children, dead, cancelled FROM purged p;
   WITH purged AS (
     DELETE FROM alkstore._batch_tally t
     WHERE t.parent_id = parent AND t.first_id <= (
@@ -3182,7 +3295,7 @@ BEGIN
   )
   SELECT count(*), coalesce(sum(p.added), 0)::bigint INTO tallies, tallied FROM purged p;
   UPDATE alkstore._batch b
-  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + children - dead
+  SET added = b.added + tallied, purged_dead = b.purged_dead + dead, purged_cancelled = b.purged_cancelled + cancelled
   WHERE b.job_id = parent;
   RETURN children + tallies;
 END $$;
@@ -3388,7 +3501,7 @@ BEGIN
       PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
     END IF;
   END IF;
-  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
+  UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = revived;
   IF FOUND THEN
     UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
   END IF;
@@ -4069,6 +4182,7 @@ DECLARE
   ids bigint[];
   related bigint[];
   keyed bigint[];
+  awaited bigint[];
 BEGIN
   SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.id) FILTER (WHERE l.tracked), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL)
   INTO ids, related, keyed
@@ -4105,17 +4219,28 @@ BEGIN
     DELETE FROM alkstore._status s WHERE s.job_id = ANY (ids) AND s.state IS NULL;
     PERFORM alkstore._forget_children(ids);
   END IF;
-  WITH forgotten AS (
-    DELETE FROM alkstore._attempt a
-    WHERE a.ctid = ANY (ARRAY(
-      SELECT p.ctid FROM alkstore._attempt p
-      WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
-      ORDER BY p.prune_at
-      LIMIT max_pruned - pruned
-      FOR UPDATE SKIP LOCKED))
-    RETURNING 1
+  -- The attempts that may belong to an awaited result (child_results.sql) are only locked here. Extended records count as pruned,
+  -- because a lower count would tell the caller that the sweep has finished.
+  WITH due AS MATERIALIZED (
+    SELECT p.ctid, p.job_id, p.outcome = 'done' AND (
+      SELECT (SELECT true FROM alkstore._batch b WHERE b.job_id = s.parent_id) FROM alkstore._status s WHERE s.job_id = p.job_id) AS has_parent
+    FROM alkstore._attempt p
+    WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
+    ORDER BY p.prune_at
+    LIMIT max_pruned - pruned
+    FOR UPDATE SKIP LOCKED
+  ), forgotten AS (
+    DELETE FROM alkstore._attempt a WHERE a.ctid = ANY (ARRAY(SELECT d.ctid FROM due d WHERE d.has_parent IS NOT TRUE))
   )
-  SELECT pruned + count(*) INTO pruned FROM forgotten;
+  SELECT pruned + count(*), array_agg(d.job_id) FILTER (WHERE d.has_parent) INTO pruned, ids FROM due d;
+  IF ids IS NOT NULL THEN
+    awaited := alkstore._awaited_results(ids, moment);
+    ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(awaited));
+    -- With an equality, the planner could read all of _attempt_done.
+    UPDATE alkstore._attempt a SET prune_at = alkstore._extended_until(a.ended_at, moment)
+    WHERE a.job_id = ANY (awaited) AND a.outcome IS NOT DISTINCT FROM 'done';
+    DELETE FROM alkstore._attempt a WHERE a.job_id = ANY (ids) AND a.outcome IS NOT DISTINCT FROM 'done';
+  END IF;
   ids := ARRAY(
     SELECT p.job_id FROM alkstore._ended_batch p
     WHERE p.queue = _sweep_queue.queue AND p.prune_at < moment
@@ -4133,8 +4258,12 @@ BEGIN
     LIMIT max_pruned - pruned
     FOR UPDATE SKIP LOCKED);
   IF ids <> '{}' THEN
-    DELETE FROM alkstore._status s WHERE s.job_id = ANY (ids);
-    pruned := pruned + cardinality(ids);
+    awaited := alkstore._awaited_results(ids, moment);
+    IF awaited <> '{}' THEN
+      UPDATE alkstore._status s SET prune_at = alkstore._extended_until(s.ended_at, moment) WHERE s.job_id = ANY (awaited);
+      ids := ARRAY(SELECT unnest(ids) EXCEPT SELECT unnest(awaited));
+    END IF;
+    pruned := pruned + cardinality(awaited) + alkstore._delete_statuses(ids, NULL);
   END IF;
 END $$;
 
@@ -4632,15 +4761,15 @@ BEGIN
   SELECT j.run_at, j.serial_key, j.expires_at, j.attempts, j.gated INTO parent FROM alkstore._job j
   WHERE j.id = add_children.job_id AND j.queue = add_children.queue AND j.attempts = j.released
   FOR KEY SHARE;
-  SELECT b.queue, b.marked_at, b.earlier_attempts INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
+  SELECT b.queue, b.marked_at INTO batch FROM alkstore._batch b WHERE b.job_id = add_children.job_id;
   IF batch.marked_at IS NOT NULL AND batch.queue = queue THEN
     RAISE EXCEPTION 'invalid_option: the batch has been cancelled'
       USING ERRCODE = 'AK003', HINT = 'Roll back the transaction that enqueued the children.';
-  ELSIF parent.attempts IS DISTINCT FROM coalesce(batch.earlier_attempts, 0) THEN
+  ELSIF parent.attempts IS NULL OR (parent.attempts > 0 AND batch.queue IS NULL) THEN
     -- A revived child can continue while its parent is still dead.
     PERFORM FROM alkstore._batch b
     WHERE b.job_id = add_children.job_id AND batch.queue = add_children.queue
-      AND (b.earlier_attempts < (SELECT j.attempts FROM alkstore._job j WHERE j.id = add_children.job_id)) IS NOT TRUE
+      AND (SELECT j.attempts > j.released FROM alkstore._job j WHERE j.id = add_children.job_id) IS NOT TRUE
     FOR KEY SHARE;
     IF NOT FOUND OR NOT alkstore._has_live_child(job_id) THEN
       RETURN false;
@@ -4714,8 +4843,9 @@ parent first, and create the batch in one transaction. A running child can add m
   have no other parent.
 
 Returns true if the children were added, and false if the parent is missing, has been claimed, or is dead and has no
-live child. In that case nothing changes. A revived parent accepts children until its next claim. A new parent cannot
-have a `serial_key`, an expiry or a future `run_at`. The call raises AK003 if `cancel_batch` has marked the batch.
+live child. In that case nothing changes. A parent accepts children again after a revive, or if all of its claims were
+released. A new parent cannot have a `serial_key`, an expiry or a future `run_at`.
+The call raises AK003 if `cancel_batch` has marked the batch.
 
 Errors: AK001 invalid_name, AK003 invalid_option.
 
@@ -5330,7 +5460,8 @@ the commit. The options are stored with the job, and NULL selects an option''s d
 - `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
 - `run_at`: the timestamp before which the job does not run. Default: now.
 - `priority`: jobs with a higher priority are claimed first. Default: 0.
-- `expires_s`: seconds from now after which the job is no longer claimed. Default: no expiry.
+- `expires_s`: seconds from now within which the job must finish. After that it is not claimed, and a sweep
+  dead-letters it even if it is running. Default: no expiry.
 - `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
 - `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
 - `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.
@@ -5456,7 +5587,7 @@ BEGIN
     jobs := alkstore._erase_window(suffix, passed, last_id, n - deleted, width);
     deleted := deleted + jobs.deleted;
     last_id := coalesce(jobs.remaining - 1, last_id);
-    IF alkstore._anonymize_children(suffix, passed, last_id) THEN
+    IF alkstore._anonymize_children(suffix, passed, last_id) AND alkstore._erase_parent_queues(suffix, passed, last_id) THEN
       IF edge IS NOT NULL THEN
         scan.passed := last_id;
       ELSIF jobs.remaining IS NULL AND deleted < n THEN
@@ -5768,7 +5899,7 @@ CREATE VIEW alkstore._batch_states AS
             WHEN (marked_at IS NOT NULL) THEN 'cancelling'::text
             ELSE COALESCE(( SELECT
                     CASE
-                        WHEN (attempts > earlier_attempts) THEN 'started'::text
+                        WHEN (attempts > released) THEN 'started'::text
                         ELSE 'waiting'::text
                     END AS "case"
                FROM alkstore._job j
@@ -5833,7 +5964,7 @@ CREATE VIEW alkstore.batches AS
                     count(*) FILTER (WHERE (outcome = 'live'::text)) AS remaining,
                     count(*) FILTER (WHERE (outcome = 'dead'::text)) AS dead
                    FROM alkstore._child l
-                  WHERE (parent_id = job_id)) c
+                  WHERE ((parent_id = job_id) AND (outcome <> 'lost'::text))) c
         UNION ALL
          SELECT job_id,
             queue,
@@ -5851,7 +5982,7 @@ final counts remain for `keep_s` after the parent is acked or cancelled; see `se
 
 - `job_id`, `queue`, `created_at`: the parent, and when it was enqueued.
 - `state`: `waiting` until the parent is claimed, and then `started`; `cancelling` during `cancel_batch`; `dead`; or,
-  with history, `done` or `cancelled`. A revived parent is `waiting` again.
+  with history, `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
 - `total`: the number of children, which is the sum of the next four columns.
 - `remaining`, `succeeded`, `dead`, `cancelled`: the children that are live, or were acked, dead-lettered or cancelled.
 - `ended_at`: when the parent was acked or cancelled, or NULL.
@@ -5885,15 +6016,21 @@ CREATE FUNCTION alkstore.get_child_results(queue text, job_id bigint) RETURNS SE
     AS $$
 BEGIN
   RETURN QUERY
-  SELECT s.job_id, s.queue, s.result, s.result_error FROM alkstore._status s
-  WHERE s.parent_id = get_child_results.job_id AND get_child_results.queue = coalesce(
+  SELECT s.job_id, s.queue, s.result, s.result_error
+  FROM (
+    SELECT k.job_id, k.queue, k.result, k.result_error FROM alkstore._status k WHERE k.parent_id = get_child_results.job_id
+    UNION ALL
+    SELECT c.job_id, c.queue, NULL::json, 'the result is missing: its history was deleted or turned off'::text
+    FROM alkstore._child c WHERE c.parent_id = get_child_results.job_id AND c.outcome = 'lost') s
+  WHERE get_child_results.queue = coalesce(
     (SELECT b.queue FROM alkstore._batch b WHERE b.job_id = get_child_results.job_id),
     (SELECT e.queue FROM alkstore._ended_batch e WHERE e.job_id = get_child_results.job_id))
   ORDER BY -s.job_id DESC;
 END $$;
 
 COMMENT ON FUNCTION alkstore.get_child_results(queue text, job_id bigint) IS 'Returns the results of the acked direct children of the parent `job_id` of `queue`, in ID order. The parent must have a
-row in `batches`. Children that set no result, or whose history has been deleted, are left out.
+row in `batches`. Children that set no result are left out. While the parent is live or dead, sweeps keep the
+results, and a child whose result was deleted anyway has a `result_error`.
 
 Example:
   SELECT job_id, result FROM alkstore.get_child_results(''emails'', 1);';
@@ -6046,7 +6183,7 @@ CREATE VIEW alkstore.jobs AS
                 UNION ALL
                  SELECT 1
                    FROM alkstore._batch b
-                  WHERE ((job_id = id) AND ((marked_at IS NOT NULL) OR ((earlier_attempts = attempts) AND ( SELECT true
+                  WHERE ((job_id = id) AND ((marked_at IS NOT NULL) OR ((released = attempts) AND ( SELECT true
                            FROM alkstore._child c
                           WHERE ((parent_id = id) AND (outcome = 'live'::text))
                           ORDER BY (- job_id)
@@ -6132,7 +6269,7 @@ CREATE FUNCTION alkstore.get_parent(queue text, job_id bigint) RETURNS SETOF alk
     SET enable_seqscan TO 'off'
     AS $$
 DECLARE
-  parent bigint := (SELECT c.parent_id FROM alkstore._child c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
+  parent bigint := (SELECT c.parent_id FROM alkstore.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
 BEGIN
   IF parent IS NOT NULL THEN
     RETURN QUERY SELECT b.queue, b.job_id, b.state FROM alkstore._batch_states b WHERE b.job_id = parent;
@@ -6180,7 +6317,7 @@ BEGIN
       SELECT 2, d.queue, 'dead', d.attempts, d.created_at, d.run_at, d.claimed_at, d.died_at, d.last_error
       FROM alkstore._dead_job d WHERE d.id = get_status.job_id
       UNION ALL
-      SELECT 3, k.queue, k.state, k.attempt, k.created_at, k.run_at, k.started_at, k.ended_at, NULL::text
+      SELECT 3, k.queue, k.state, k.attempt, nullif(k.created_at, 'epoch'), k.run_at, k.started_at, k.ended_at, NULL::text
       FROM alkstore._status k WHERE k.job_id = get_status.job_id
       UNION ALL
       (SELECT 4, a.queue, CASE a.outcome WHEN 'done' THEN 'succeeded' WHEN 'cancelled' THEN 'cancelled' END, a.attempt,
@@ -7551,13 +7688,32 @@ CREATE FUNCTION alkstore.set_result(queue text, job_id bigint, attempt bigint, r
 DECLARE
   checked json;
   cut_error text := alkstore._cut(error);
+  acked record;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_value('result', result, 1048576);
-  IF alkstore._history_s(queue) IS NULL THEN
+  -- Without history, a child can still report that it has no result, so that its parent does not overlook it.
+  IF alkstore._history_s(queue) IS NULL
+    AND (checked IS NOT NULL OR NOT EXISTS (SELECT FROM alkstore.child_jobs c WHERE c.job_id = set_result.job_id))
+  THEN
     RAISE EXCEPTION 'invalid_option: a result requires a queue with history'
       USING ERRCODE = 'AK003', HINT = format('Call set_history for the queue %L.', queue);
   ELSIF NOT alkstore._open_status(queue, job_id, attempt) THEN
+    IF checked IS NULL AND cut_error IS NOT NULL THEN
+      -- A locked record is being deleted. The history has no created_at, and get_status shows the epoch as NULL.
+      SELECT a.run_at, a.claimed_at, a.ended_at, a.prune_at INTO acked FROM alkstore._attempt a
+      WHERE a.job_id = set_result.job_id AND a.attempt = set_result.attempt AND (a.queue = set_result.queue AND a.outcome = 'done') IS TRUE
+      FOR UPDATE SKIP LOCKED;
+      IF FOUND THEN
+        INSERT INTO alkstore._status (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at)
+        VALUES (
+          set_result.job_id, 'epoch', set_result.queue, set_result.attempt, 'succeeded', acked.run_at, acked.claimed_at, acked.ended_at,
+          acked.prune_at)
+        ON CONFLICT DO NOTHING;
+        UPDATE alkstore._status s SET result_error = cut_error
+        WHERE s.job_id = set_result.job_id AND s.state = 'succeeded' AND s.result IS NULL AND s.result_error IS NULL;
+      END IF;
+    END IF;
     RETURN false;
   END IF;
   UPDATE alkstore._status s SET attempt = set_result.attempt, result = checked, result_error = cut_error WHERE s.job_id = set_result.job_id;
@@ -7572,7 +7728,8 @@ acked, and is kept as long as the history. The queue must have history; see `set
 - `error`: why there is no result, which `get_status` returns as `result_error`.
 
 Returns true if the claim is still valid, and false if the lease has expired or the job is no longer processing under
-that attempt. In that case nothing changes.
+that attempt. In that case nothing changes, except that an `error` without a `result` is still stored for an attempt
+that was acked with neither.
 
 Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 
@@ -7918,7 +8075,8 @@ CREATE FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT prune
 
 COMMENT ON FUNCTION alkstore.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint) IS 'Moves the pending and processing jobs of `queue` that are past their `expires_at` to the dead-letter queue, with the
 `last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`, and history
-records that are older than their `keep_s`. The sweep also covers the queue''s tenants.
+records that are older than their `keep_s`. The sweep also covers the queue''s tenants. A child''s result is kept longer
+if its parent can still run, but its records count as `pruned` each time.
 
 Returns the number of jobs moved as `expired` and the number deleted as `pruned`. Concurrent calls are safe. Jobs that
 another transaction has locked are left for the next call.
@@ -8206,7 +8364,7 @@ CREATE VIEW alkstore._doctor_batches AS
                   WHERE (outcome = 'live'::text)
                   GROUP BY parent_id) c
              JOIN alkstore._job p ON ((id = parent_id)))
-             JOIN alkstore._batch b ON (((job_id = id) AND (earlier_attempts = attempts) AND (marked_at IS NULL)))),
+             JOIN alkstore._batch b ON (((job_id = id) AND (released = attempts) AND (marked_at IS NULL)))),
             ( SELECT alkstore._now() AS now) clock
           WHERE (created_at < (clock.now - '01:00:00'::interval))
           ORDER BY (split_part(queue, '/tenant='::text, 1)), id) w
@@ -8375,7 +8533,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_serial","_erase_settings","_erase_window","_find_erasable","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -9987,7 +10145,8 @@ CREATE VIEW alkstore.child_jobs AS
     job_id,
     queue,
     NULLIF(outcome, 'live'::text) AS outcome
-   FROM alkstore._child c;
+   FROM alkstore._child c
+  WHERE (outcome <> 'lost'::text);
 
 COMMENT ON VIEW alkstore.child_jobs IS 'Lists the children that have not been acked; see `add_children`. If a running parent has no rows, all of its children
 succeeded. The rows are deleted with the parent.
@@ -10802,6 +10961,8 @@ REVOKE ALL ON FUNCTION alkstore._alone(j alkstore._job) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._anonymize_children(suffix text, passed bigint, last_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._awaited_results(job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._backoff_s(base bigint, attempt bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._base_queue(queue text) FROM PUBLIC;
@@ -10890,13 +11051,19 @@ REVOKE ALL ON FUNCTION alkstore._enqueue_keyed(queue text, payload json, delay_s
 
 REVOKE ALL ON FUNCTION alkstore._erase_jobs(live bigint[], dead bigint[], kept bigint[], n bigint, width bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._erase_parent_queues(suffix text, passed bigint, last_id bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._erase_serial(suffix text, job_ids bigint[], n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._erase_settings(suffix text, n bigint, width bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._erase_window(suffix text, passed bigint, last_id bigint, n bigint, width bigint, OUT deleted bigint, OUT remaining bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._extended_until(ended_at timestamp with time zone, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._find_erasable(suffix text, passed bigint, last_id bigint, n bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule_detail, boundary timestamp with time zone, payload json, moment timestamp with time zone) FROM PUBLIC;
 
@@ -10948,6 +11115,8 @@ REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attem
 
 REVOKE ALL ON FUNCTION alkstore._lock_tracked(job_ids bigint[], fails boolean) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._lose_result(child bigint, parent bigint, child_queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._make_way(queue text, catch_up text, job_ids bigint[], moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_batch(parent bigint, may_mark boolean) FROM PUBLIC;
@@ -10979,6 +11148,8 @@ REVOKE ALL ON FUNCTION alkstore._opens_at(l alkstore._queue_limit) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._outbox_queue(outbox text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pages_read() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._parent_queue_form() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick(j alkstore._job) FROM PUBLIC;
 

@@ -363,13 +363,6 @@ BEGIN
   WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
 END;
 
-CREATE VIEW __alkstore_forget_attempt(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
-BEGIN
-  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id;
-END;
-
 CREATE VIEW alkstore_job_history AS
 SELECT job_id, queue, attempt, outcome, error, worker_id, run_at, claimed_at, ended_at, payload FROM __alkstore_attempt;
 
@@ -393,8 +386,7 @@ BEGIN
   FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT revived_attempts FROM __alkstore_batch WHERE id = NEW.job_id)))
-    -- A revived child can continue while its parent is still dead.
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT released FROM __alkstore_batch WHERE id = NEW.job_id)))
     AND NOT EXISTS (
       SELECT 1 FROM __alkstore_batch b
       WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
@@ -441,8 +433,7 @@ WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
 BEGIN
   UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET ready = 2
-  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2
-    AND attempts = (SELECT b.revived_attempts FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id);
+  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2 AND attempts = released;
 END;
 
 CREATE VIEW __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
@@ -476,7 +467,7 @@ BEGIN
   DELETE FROM __alkstore_child WHERE id = NEW.id;
 END;
 
-CREATE VIEW alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child;
+CREATE VIEW alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child WHERE outcome IS NOT 'lost';
 
 CREATE TABLE __alkstore_batch (
   id               INTEGER PRIMARY KEY,
@@ -514,7 +505,7 @@ CREATE INDEX __alkstore_ended_batch_prune ON __alkstore_ended_batch (queue, prun
 
 CREATE VIEW __alkstore_batch_state(id, queue, state) AS
 SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
-  (SELECT iif(j.attempts > b.revived_attempts, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+  (SELECT iif(j.attempts > j.released, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
 FROM __alkstore_batch b;
 
 CREATE VIEW __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS
@@ -599,9 +590,15 @@ BEGIN
   WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
   INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
   SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
-  WHERE coalesce(
+  WHERE (NEW.result NOTNULL OR NOT EXISTS (SELECT 1 FROM alkstore_child_jobs WHERE job_id = NEW.job_id)) AND coalesce(
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
+  INSERT INTO __alkstore_status(id, queue, created_at, state, attempts, run_at, started_at, ended_at, prune_at, result_error)
+  SELECT job_id, queue, 0, 'succeeded', attempt, run_at, claimed_at, ended_at, prune_at, substr(NEW.error, 1, 65536) || ''
+  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+  WHERE NEW.result IS NULL AND NEW.error IS NOT NULL
+    AND job_id = NEW.job_id AND attempt = NEW.attempt AND queue = NEW.queue AND outcome = 'done'
+  ON CONFLICT (id) DO UPDATE SET result_error = excluded.result_error WHERE coalesce(result, result_error) IS NULL;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_save_status(id, queue, value, result_attempt, error)
@@ -642,8 +639,6 @@ CREATE VIEW __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_keep_status_call INSTEAD OF INSERT ON __alkstore_keep_status
 BEGIN
-  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL
-  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> (SELECT j.attempts FROM __alkstore_job_2 j WHERE j.id = NEW.id));
   INSERT INTO __alkstore_status(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
   SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
   FROM (
@@ -656,14 +651,12 @@ BEGIN
     state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
     started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
     parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES ((
+    SELECT id FROM __alkstore_status WHERE id = NEW.id AND state IS NULL AND NEW.state = 'succeeded'
+      AND coalesce(result, result_error) IS NOT NULL), 'lost');
   DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
-END;
-
-CREATE VIEW __alkstore_forget_status(id) AS SELECT NULL WHERE 0;
-
-CREATE TRIGGER __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
-BEGIN
-  DELETE FROM __alkstore_status WHERE id = NEW.id;
+  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL, parent_id = NULL
+  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> attempts);
 END;
 
 CREATE TABLE __alkstore_notice (id INTEGER PRIMARY KEY);
@@ -789,7 +782,6 @@ BEGIN
   WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
   SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
   WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
-  -- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
   SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
@@ -800,7 +792,6 @@ CREATE VIEW __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) A
 
 CREATE TRIGGER __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
 BEGIN
-  -- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
   INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
   VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
     SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
@@ -1544,7 +1535,10 @@ BEGIN
     claimed_at = NULL,
     claim_expires_at = NULL,
     released = released + 1,
-    ready = iif((SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, 1, 2),
+    ready = iif((
+      SELECT cancelled_at IS NOT NULL OR attempts = released + 1
+        AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL)
+      FROM __alkstore_batch WHERE id = NEW.id), 2, 1),
     due_at = 0
   WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET
@@ -1601,7 +1595,6 @@ WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.del
 BEGIN
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
-  -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
@@ -1823,6 +1816,31 @@ BEGIN
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;
 
+CREATE VIEW __alkstore_awaited(id, until) AS
+SELECT id, now + min(now - ended_at, 86400) FROM __alkstore_status s, __alkstore_clock
+WHERE (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id)
+  AND (SELECT prune_at < now FROM __alkstore_dead_job WHERE id = s.parent_id) IS NOT 1;
+
+CREATE VIEW __alkstore_forget_attempt(id, until) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
+BEGIN
+  UPDATE __alkstore_attempt SET prune_at = NEW.until WHERE rowid = NEW.id AND NEW.until;
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id AND NEW.until IS NULL;
+END;
+
+CREATE VIEW __alkstore_forget_status(id, until) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
+BEGIN
+  UPDATE __alkstore_status SET prune_at = NEW.until WHERE id = NEW.id AND NEW.until;
+  SELECT RAISE(IGNORE) WHERE NEW.until;
+  INSERT INTO __alkstore_child(id, parent_id, queue, outcome)
+  SELECT id, parent_id, queue, 'lost' FROM __alkstore_status s
+  WHERE id = NEW.id AND (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id);
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
+END;
+
 CREATE VIEW alkstore_reschedule(queue, job_id, delay_s, run_at, priority) AS
 SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
@@ -1847,8 +1865,8 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
   FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
   SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
-  FROM __alkstore_batch
-  WHERE id = NEW.id AND NEW.run_at > NEW.now AND revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.id)
+  FROM __alkstore_job_2
+  WHERE id = NEW.id AND NEW.run_at > NEW.now AND attempts = released
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL);
   UPDATE __alkstore_job_2 SET
     run_at = NEW.run_at,
@@ -1869,8 +1887,6 @@ BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
 
-  -- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
-  -- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
   UPDATE __alkstore_key SET unique_key = NULL
   WHERE id = (
     SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c
@@ -1964,8 +1980,7 @@ BEGIN
   DELETE FROM __alkstore_dead_job WHERE id = NEW.job_id;
   UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
   INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
-  UPDATE __alkstore_batch SET cancelled_at = NULL, revived_attempts = (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)
-  WHERE id = NEW.job_id;
+  UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.job_id;
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = NEW.job_id
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
@@ -2072,10 +2087,9 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
 WHEN NEW.expired + NEW.pruned > 0
 BEGIN
-  -- `pruned` goes to the dead jobs first, then to the attempts, the batches and the status records.
-  INSERT INTO __alkstore_forget_status(id)
-  SELECT id
-  FROM __alkstore_status INDEXED BY __alkstore_status_prune
+  INSERT INTO __alkstore_forget_status(id, until)
+  SELECT id, (SELECT until FROM __alkstore_awaited WHERE id = r.id)
+  FROM __alkstore_status r INDEXED BY __alkstore_status_prune
   WHERE queue = NEW.queue AND prune_at < NEW.now
   ORDER BY prune_at
   LIMIT NEW.pruned - (
@@ -2098,8 +2112,8 @@ BEGIN
       UNION ALL
       SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
 
-  INSERT INTO __alkstore_forget_attempt(id)
-  SELECT rowid
+  INSERT INTO __alkstore_forget_attempt(id, until)
+  SELECT rowid, (SELECT until FROM __alkstore_awaited WHERE id = job_id AND outcome = 'done')
   FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
   WHERE queue = NEW.queue AND prune_at < NEW.now
   ORDER BY prune_at
@@ -3008,7 +3022,6 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- Stop at the lowest of the requested offset and the consumers' offsets. min() ignores NULL.
   INSERT INTO __alkstore_trim_stream(stream, last, n)
   SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
@@ -3066,7 +3079,6 @@ BEGIN
     END,
     now
   FROM __alkstore_clock;
-  -- Delete up to two old messages for each new one, so that a backlog shrinks and every call stays short.
   DELETE FROM __alkstore_message WHERE id IN (
     SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
     WHERE sent_at < (SELECT now FROM __alkstore_clock) - 300);
@@ -3316,8 +3328,6 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
-  -- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
-  -- create a temporary table, which costs more than the rest of the call.
   INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
@@ -3481,7 +3491,7 @@ WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
-  DELETE FROM __alkstore_status WHERE id = NEW.status_id;
+  INSERT INTO __alkstore_forget_status(id) VALUES (NEW.status_id);
   INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
 END;
 
@@ -3610,7 +3620,25 @@ BEGIN
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   UPDATE __alkstore_child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)
   WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_rewrite(id, payload)
+  SELECT id, json_remove(payload, '$.parent_queue')
+  FROM (
+    SELECT *, iif(payload GLOB '{"task":*, "parent_queue": "*"}', json_extract(payload, '$.parent_queue'), '') AS queue
+    FROM (
+      SELECT id, payload FROM __alkstore_job_2 UNION ALL SELECT id, payload FROM __alkstore_dead_job
+      UNION ALL SELECT id, payload FROM __alkstore_payload UNION ALL SELECT job_id, payload FROM __alkstore_attempt))
+  WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
   INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
+END;
+
+CREATE VIEW __alkstore_rewrite(id, payload) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_rewrite_call INSTEAD OF INSERT ON __alkstore_rewrite
+BEGIN
+  UPDATE __alkstore_job_2 SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_dead_job SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_payload SET payload = NEW.payload WHERE id = NEW.id;
+  UPDATE __alkstore_attempt SET payload = NEW.payload WHERE job_id = NEW.id AND payload NOTNULL;
 END;
 
 CREATE VIEW __alkstore_erase_job(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -3745,7 +3773,7 @@ CREATE VIEW alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
 SELECT
   c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
   (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
-FROM __alkstore_child c;
+FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
 
 CREATE VIEW alkstore_status AS
 SELECT
@@ -3770,7 +3798,7 @@ FROM (
   UNION ALL
   SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
   UNION ALL
-  SELECT id, +queue, +state, attempts, created_at, run_at, started_at, ended_at, CAST(NULL AS TEXT)
+  SELECT id, +queue, +state, attempts, CAST(nullif(created_at, 0) AS INTEGER), run_at, started_at, ended_at, CAST(NULL AS TEXT)
   FROM __alkstore_status WHERE state IS NOT NULL
   UNION ALL
   SELECT
@@ -3782,8 +3810,12 @@ CREATE VIEW alkstore_child_results AS
 SELECT
   (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
   r.result, r.result_error
-FROM __alkstore_status r INDEXED BY __alkstore_status_parent
-WHERE r.parent_id IS NOT NULL AND parent_queue IS NOT NULL;
+FROM (
+  SELECT parent_id, id, queue, result, result_error FROM __alkstore_status INDEXED BY __alkstore_status_parent WHERE parent_id IS NOT NULL
+  UNION ALL
+  SELECT parent_id, id, queue, CAST(NULL AS TEXT), CAST('the result is missing: its history was deleted or turned off' AS TEXT)
+  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE outcome = 'lost') r
+WHERE parent_queue IS NOT NULL;
 
 CREATE VIEW __alkstore_jobs_by_claim AS
 SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
@@ -4216,14 +4248,15 @@ FROM json_each(
   "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age", "__alkstore_task_activity_key"],
 "view": ["__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys",
   "__alkstore_add_receipt", "__alkstore_add_task_period", "__alkstore_admit", "__alkstore_admit_shared",
-  "__alkstore_allowance", "__alkstore_backlog_of", "__alkstore_batch_counts", "__alkstore_batch_move",
-  "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel", "__alkstore_bury", "__alkstore_cancel",
-  "__alkstore_cancel_batch", "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar",
-  "__alkstore_check_consumer", "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval",
-  "__alkstore_check_keys", "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option",
-  "__alkstore_check_options", "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name",
-  "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task",
-  "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
+  "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of", "__alkstore_batch_counts",
+  "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel",
+  "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable",
+  "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+  "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit",
+  "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
+  "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
+  "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
+  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
   "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt",
   "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
   "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_history",
@@ -4242,34 +4275,35 @@ FROM json_each(
   "__alkstore_prune_locks", "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans",
   "__alkstore_queues", "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips",
   "__alkstore_record_tasks", "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release",
-  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_sample_backlog", "__alkstore_save_scan",
-  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks", "__alkstore_schedule_failed",
-  "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle",
-  "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired",
-  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_walk_batch",
-  "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
-  "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
-  "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
-  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_stop",
-  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
-  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
-  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
-  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
-  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-  "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
-  "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
-  "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
-  "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress",
-  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
-  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
-  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
-  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks",
+  "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
+  "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",
+  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
+  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
+  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
+  "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch",
+  "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
+  "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted",
+  "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar",
+  "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
+  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
+  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
+  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
+  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
+  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
+  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
+  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
+  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
+  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
+  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
+  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
+  "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call",
   "__alkstore_acquire_lock_check", "__alkstore_add_activity_call", "__alkstore_add_child_call",
   "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
@@ -4310,20 +4344,20 @@ FROM json_each(
   "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
   "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
   "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
-  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_sample_backlog_call",
-  "__alkstore_save_offset_call", "__alkstore_save_scan_call", "__alkstore_save_schedule_call",
-  "__alkstore_save_status_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
-  "__alkstore_schedule_set_call", "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call",
-  "__alkstore_set_dead_notice_call", "__alkstore_set_history_call", "__alkstore_set_limit_call",
-  "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call", "__alkstore_set_result_call",
-  "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack",
-  "__alkstore_settle_batch_call", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-  "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
-  "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
-  "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call",
-  "__alkstore_take_over_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
-  "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
-  "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_rewrite_call",
+  "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call",
+  "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_schedule_check",
+  "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
+  "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
+  "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
+  "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
+  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail",
+  "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call",
+  "__alkstore_start_deleting_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
+  "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
+  "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
+  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name
