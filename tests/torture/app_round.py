@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import math
-import re
 import time
 from collections.abc import Callable
 from contextlib import closing
@@ -124,13 +123,7 @@ class AppRound(FaultInjector):
             }
 
         tables = self.query(read_tables)
-        return tables | {"thread_errors": self.thread_errors(), "unstored": self.unstored_results()}
-
-    def unstored_results(self) -> list[int]:
-        """Return the jobs whose worker logged that it gave up on the result, as in an outage."""
-        logs = b"".join(log.read_bytes() for log in self.folder.glob("*.log"))
-        ids = re.findall(rb"\(job (\d+), attempt \d+\): the result cannot be stored", logs)
-        return [int(id) for id in ids]
+        return tables | {"thread_errors": self.thread_errors()}
 
     # -- Faults
 

@@ -158,6 +158,7 @@ class Run:
         self.grows = self.process.is_child and rng.random() < 0.05
         if (self.process.folder / DRAINING).exists():
             self.behavior, self.seconds, self.hangs, self.grows = "succeed", 0, False, False
+        self.acks = self.behavior == "succeed" and token != TICK and rng.random() < 0.2
 
     @contextmanager
     def working(self, children: list[alkstore.Child]) -> Iterator[None]:
@@ -225,6 +226,9 @@ def run_sync(api: Api, token: str) -> int | None:
         with run.continuing() as (calls, outcome):
             added = api.continue_with(calls, inherit_tenant=run.inherit_tenant)
             outcome["result"] = [api.job_id(each) for each in added]
+    if run.acks:
+        run.job.ack(result=run.job.attempt)
+        return None
     return run.job.attempt if run.behavior == "succeed" else None
 
 
@@ -248,6 +252,9 @@ async def run_async(api: Api, token: str) -> int | None:
         with run.continuing() as (calls, outcome):
             added = await api.acontinue_with(calls, inherit_tenant=run.inherit_tenant)
             outcome["result"] = [api.job_id(each) for each in added]
+    if run.acks:
+        await run.job.ack(result=run.job.attempt)
+        return None
     return run.job.attempt if run.behavior == "succeed" else None
 
 

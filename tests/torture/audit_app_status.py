@@ -31,10 +31,9 @@ def check_statuses(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         for states, (state, progress, result) in reads:
             expected = acked_result(job) if state == "succeeded" else None
             stats["results"] += result is not None
-            is_excused = result is None and job.id in history.final.get("unstored", ())
             if state not in states:
                 yield f"{job} is {job.state}, but its status was {state}"
-            elif result != expected and not is_excused:
+            elif result != expected:
                 yield f"{job} was {state} with the result {result} instead of {expected}"
             elif progress not in checkpoints(job, math.inf if states == {end} else 0):
                 yield f"{job} was {state} with the progress {progress}"

@@ -465,11 +465,11 @@ def test_a_status_must_match_the_job(script: Script, status: Any, finding: str |
     assert script.findings() == ([f"job 1 (a) {finding}"] if finding else [])
 
 
-def test_a_result_may_be_missing_if_the_worker_logged_it(script: Script) -> None:
+def test_an_acked_result_must_not_be_missing(script: Script) -> None:
     script.enqueue("a")
     script.complete(1)
-    script.final |= {"statuses": [[1, "succeeded", None, None]], "unstored": [1]}
-    assert script.findings() == []
+    script.final |= {"statuses": [[1, "succeeded", None, None]]}
+    assert script.findings() == ["job 1 (a) was succeeded with the result None instead of 1"]
 
 
 def test_only_confirmed_progress_must_be_kept(script: Script) -> None:
