@@ -31,6 +31,38 @@ locks_job = re.compile(
 _MARK = ", txid_current(), set_config('alkstore_client.locked_job', 'on', true)"
 IS_MARKED = Call("SELECT current_setting('alkstore_client.locked_job', true) = 'on'", (), value)
 
+SQLITE_FILE = Call(
+    "SELECT CAST(file AS BLOB) FROM pragma_database_list WHERE name = 'main'", (), value
+)
+
+# Follows the waits for row locks only, because a table lock belongs to an upgrade or maintenance.
+# The state of another role's session is NULL. A pooler invents the process IDs that its clients
+# see, so there any session from the same pooler can be the caller's.
+_OWN_BLOCKER = """
+    WITH RECURSIVE chain (pid) AS (
+      SELECT pid FROM pg_catalog.pg_stat_activity
+      WHERE datname = current_database() AND coalesce(pid = $1::bigint, query = $2::text)
+      UNION
+      SELECT unnest(pg_blocking_pids(pid)) FROM chain JOIN pg_catalog.pg_locks USING (pid)
+      WHERE NOT granted AND locktype IN ('tuple', 'transactionid'))
+    SELECT min(pid) FROM chain JOIN pg_catalog.pg_stat_activity USING (pid)
+    WHERE current_setting('lock_timeout') = '0'
+      AND (state ~ '^idle in' AND state_change < now() - $4::float8 * interval '1 s') IS NOT FALSE
+      AND (pid = ANY ($3::bigint[])
+        OR $1::bigint IS NULL AND usename = session_user
+          AND client_addr IS NOT DISTINCT FROM inet_client_addr()
+          AND NOT $3::bigint[] <@ ARRAY(SELECT pid::bigint FROM pg_catalog.pg_stat_activity))"""
+
+
+def own_blocker(waiter: int | None, sql: str, pids: list[int], idle_s: float) -> Call[int | None]:
+    """Find which of `pids` is idle and blocks `waiter`, or behind a pooler, the statement `sql`."""
+    return Call(_OWN_BLOCKER, (waiter, sql, pids, idle_s), value)
+
+
+def is_open(xid: int) -> Call[bool]:
+    sql = "SELECT NOT txid_visible_in_snapshot($1::bigint, txid_current_snapshot())"
+    return Call(sql, (xid,), value)
+
 
 class Known:
     """A connection, session or transaction. It may have ended or been closed since."""
@@ -48,7 +80,8 @@ _known: ContextVar[tuple[Known, ...]] = ContextVar("alkstore.transactions", defa
 
 def known_transactions() -> list[Known]:
     """Leaves out those of a copied context, which another thread or task may be using."""
-    return [each for each in _known.get() if each.owner == _owner() and each.tx() is not None]
+    owner = _owner()
+    return [each for each in _known.get() if each.owner == owner and each.tx() is not None]
 
 
 def remember(tx: object) -> Known:
@@ -117,4 +150,6 @@ def _reference(tx: object) -> Callable[[], Any]:
     caches = (part for part in gc.get_referents(tx) if getattr(part, "__wrapped__", None) is tx)
     if cache := next(map(weakref.ref, caches), None):
         return lambda: getattr(cache(), "__wrapped__", None)
+    if hasattr(tx, "set_authorizer"):  # this Python has another cache, so it is never joined
+        return lambda: None
     return lambda: tx  # a Transaction or the proxy of an asyncpg pool, which owns no connection

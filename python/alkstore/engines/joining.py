@@ -11,25 +11,40 @@ from __future__ import annotations
 import os
 import sqlite3
 import sys
-from collections.abc import Callable
+from collections.abc import Callable, Coroutine
 from contextlib import closing, suppress
+from functools import partial
 from inspect import isawaitable
 from typing import Any
 
-from ..calls import Call, Operation, value
-from ..calls.known import IS_MARKED, known_transactions
+from ..calls import Operation
+from ..calls.known import IS_MARKED, SQLITE_FILE, is_open, known_transactions
 from ..calls.methods import execute_in_tx, is_async_store
 from ..calls.transaction import AsyncTransaction, Transaction
 from ..errors import Busy
 from .adapters import SQLITE, _is_async
 
-_IS_OPEN = "SELECT NOT txid_visible_in_snapshot($1::bigint, txid_current_snapshot())"
-_FILE = Call("SELECT CAST(file AS BLOB) FROM pragma_database_list WHERE name = 'main'", (), value)
-
 
 def execute_for_job(store: Any, job_id: int, describe: Callable[..., Operation[Any]]) -> Any:
     """Execute the operation that `describe(tx=...)` returns. Await this on an async store."""
-    coroutine = _execute_for_job(store, job_id, describe)
+    return _run(store, _execute_for_job(store, job_id, describe))
+
+
+def blocking_tx(store: Any, job_id: int) -> Any:
+    """Return the caller's transaction that a call must join, or None. Await it like a call."""
+    return _run(store, _holder(store, job_id))
+
+
+def explain_busy(store: Any, error: Busy) -> None:
+    """SQLite does not say who has the lock. A job's stored error would leave out a note."""
+    if store._calls.SINGLE_WRITER:
+        error.args = (
+            f"{error}: if your own open transaction has written to the database, pass it as tx=, "
+            "or make this call after the commit",
+        )
+
+
+def _run(store: Any, coroutine: Coroutine[Any, Any, Any]) -> Any:
     if is_async_store(store):
         return coroutine
     try:
@@ -39,21 +54,22 @@ def execute_for_job(store: Any, job_id: int, describe: Callable[..., Operation[A
 
 
 async def _execute_for_job(store: Any, job_id: int, describe: Callable[..., Operation[Any]]) -> Any:
-    is_sqlite, tx = store._calls.SINGLE_WRITER, None
-    if store._sync_store._has_own_connections:
-        tx = await (_holder_of_file(store) if is_sqlite else _holder_of_job(store, job_id))
-    if tx is not None:
-        return await _execute_in(store, tx, describe(tx=tx))
+    if (tx := await _holder(store, job_id)) is not None:
+        return await execute_joined(store, tx, describe(tx=tx))
     try:
         result = store._execute(describe)
         return await result if is_async_store(store) else result
     except Busy as error:
-        if is_sqlite:
-            error.add_note(
-                "If your own open transaction has written to the database, pass it to the job's "
-                "method as tx=, or call the method after the commit."
-            )
+        explain_busy(store, error)
         raise
+
+
+async def _holder(store: Any, job_id: int) -> Any:
+    if not store._sync_store._has_own_connections:
+        return None
+    if store._calls.SINGLE_WRITER:
+        return await _holder_of_file(store)
+    return await _holder_of_job(store, job_id)
 
 
 async def _holder_of_job(store: Any, job_id: int) -> Any:
@@ -63,17 +79,13 @@ async def _holder_of_job(store: Any, job_id: int) -> Any:
         # Ask on another connection first, because a pool may have given this one to someone else.
         # A Transaction knows whether it has ended, and may have the store's last connection.
         is_own = isinstance(tx, Transaction | AsyncTransaction)
-        if is_own or await _is_open(store, known.xid):
+        if is_own or await _result(store._execute(partial(is_open, known.xid))):
             with suppress(Exception):  # it has ended or failed
-                if await _execute_in(store, tx, IS_MARKED.within(tx)):
+                if await execute_joined(store, tx, IS_MARKED.within(tx)):
                     return tx
         else:
             known.job_ids.clear()
     return None
-
-
-async def _is_open(store: Any, xid: int) -> Any:
-    return await _result(store._execute(lambda: Call(_IS_OPEN, (xid,), value)))
 
 
 async def _holder_of_file(store: Any) -> Any:
@@ -89,7 +101,9 @@ async def _holder_of_file(store: Any) -> Any:
                 engine = store._sync_store._engine
                 if driver is engine._connection:
                     return tx
-                if os.path.samefile(await _execute_in(store, tx, _FILE.within(tx)), engine.path):
+                if os.path.samefile(
+                    await execute_joined(store, tx, SQLITE_FILE.within(tx)), engine.path
+                ):
                     return tx
     return None
 
@@ -137,7 +151,7 @@ def _can_use(store: Any, tx: object) -> bool:
     return is_async_store(store) or not _is_async_tx(tx)
 
 
-async def _execute_in(store: Any, tx: object, operation: Operation[Any]) -> Any:
+async def execute_joined(store: Any, tx: object, operation: Operation[Any]) -> Any:
     """An async task can also have a sync transaction, which belongs to the loop's thread."""
     if _is_async_tx(tx):
         return await execute_in_tx(store, lambda: operation)

@@ -217,7 +217,8 @@ class App:
 
         If the job is a child in a batch, the new jobs join that batch. They are enqueued once,
         however often the task is attempted. Make this the last step of the task, because an acked
-        job is not retried. If any call has a `tx`, that transaction is used.
+        job is not retried. If any call has a `tx`, that transaction is used. Otherwise, like a
+        job's methods, it joins your own transaction if that would block it.
 
         Args:
             inherit_tenant: True gives the running job's tenant to every call that names none,

@@ -9,10 +9,12 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import AsyncExitStack, ExitStack, closing, contextmanager, suppress
 from contextvars import copy_context
 from urllib.parse import urlsplit
+from uuid import uuid4
 
 import aiosqlite
 import asyncpg
 import psycopg
+import psycopg2
 import pytest
 from sqlalchemy import NullPool, create_engine
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
@@ -20,12 +22,14 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 import alkstore
 from alkstore import Busy
-from alkstore.engines.postgres import engine as postgres_engine
+from alkstore.engines.postgres import own_locks
 from alkstore.target import is_postgres
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain
 from tests.harness import pgbouncer
 from tests.python.helpers.waiting import until
+
+LOCK = "SELECT FROM alkstore._job FOR UPDATE"
 
 
 @pytest.fixture
@@ -36,7 +40,7 @@ def url(engine, request):
 
 @pytest.fixture
 def store(url, monkeypatch):
-    monkeypatch.setattr(postgres_engine, "_JOB_LOCK_TIMEOUT_MS", 50)
+    monkeypatch.setattr(own_locks, "_CHECK_INTERVAL_S", 0.05)
     with alkstore.open(url, busy_timeout_s=0.05) as store:
         yield store
 
@@ -186,6 +190,60 @@ def test_the_transaction_of_a_continuation_is_joined(url):
         assert (drain(app), replies) == (2, [False])
 
 
+@pytest.mark.parametrize("kind", ["sync", "async", "mixed"])
+def test_a_continuation_joins_the_transaction_that_has_locked_its_job(store, url, kind):
+    app, ran = App(url), []
+
+    @app.task
+    def follow(value):
+        ran.append(value)
+
+    @app.task
+    def plain():
+        for value in "lost", "kept":
+            with suppress(KeyError), app.store.transaction() as tx:
+                assert current_job().heartbeat(tx=tx)
+                assert app.continue_with([follow.prepare(value)])
+                if value == "lost":
+                    raise KeyError
+
+    @app.task
+    async def awaited():
+        async with AsyncExitStack() as stack:
+            tx = await begin("session", None, url, stack)
+            for value, end in ("lost", tx.rollback), ("kept", tx.commit):
+                assert await current_job().heartbeat(tx=tx)
+                assert await app.acontinue_with([follow.prepare(value)])
+                await end()
+
+    @app.task
+    async def mixed():
+        with app.store.transaction():
+            assert await app.acontinue_with([follow.prepare("kept")])
+
+    with closing(app):
+        {"sync": plain, "async": awaited, "mixed": mixed}[kind].enqueue()
+        drain(app)
+    assert ran == ["kept"]
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_continuation_names_an_unknown_transaction(store, url):
+    app = App(url)
+
+    @app.task
+    def step():
+        with connect(url) as tx:
+            tx.execute(LOCK)
+            with pytest.raises(Busy, match="as tx="):
+                app.continue_with([])
+            tx.rollback()
+
+    with closing(app):
+        step.enqueue()
+        assert drain(app) == 1
+
+
 def test_a_later_transaction_without_the_lock_is_not_joined(store, url, job):
     with connect(url) as tx:
         assert job.set_progress(1, tx=tx)
@@ -213,8 +271,9 @@ def test_an_unknown_transaction_is_named_as_the_cause(url, job):
         else:
             tx.execute("BEGIN IMMEDIATE")
         for call in job.set_progress, job.set_result, job.heartbeat, job.retry, job.release:
-            with pytest.raises(Busy, match=r"open transaction.* as tx="):
+            with pytest.raises(Busy, match="open transaction") as raised:
                 call(None)
+            assert "as tx=" in str(raised.value)  # `match` also searches the notes
     until(lambda: is_acked(job))
 
 
@@ -228,6 +287,15 @@ def test_an_abandoned_connection_is_not_kept_open(url, job):
     assert job.ack(tx=connect(url).thing)
     gc.collect()
     until(lambda: is_acked(job))
+
+
+@pytest.mark.filterwarnings("ignore::ResourceWarning")
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_a_connection_without_a_weak_reference_is_forgotten(url, job, monkeypatch):
+    monkeypatch.setattr(gc, "get_referents", lambda _: [])
+    assert job.ack(tx=connect(url).thing)
+    gc.collect()
+    assert job.ack()
 
 
 @pytest.mark.parametrize("engine", ["sqlite"])
@@ -265,20 +333,70 @@ def test_a_rolled_back_savepoint_is_not_joined(store, job):
         assert committed(store, job) == 1
 
 
+@pytest.fixture
+def checks(monkeypatch):
+    """Gains an item whenever a waiting call looks for this process's transactions."""
+    made, find = [], own_locks._open_transactions
+    monkeypatch.setattr(own_locks, "_open_transactions", lambda: made.append(1) or find())
+    return made
+
+
+@contextmanager
+def locked_by_another_process(url):
+    program = f"import psycopg; (c := psycopg.connect({url!r})).execute({LOCK!r}); input('.')"
+    pipes = {"stdin": subprocess.PIPE, "stdout": subprocess.PIPE}
+    with subprocess.Popen([sys.executable, "-c", program], **pipes) as process:
+        assert process.stdout.read(1) == b"."
+        yield
+        process.stdin.write(b"\n")
+
+
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_a_call_keeps_waiting_for_a_table_lock(url, job):
-    waits = set()
+def test_a_call_keeps_waiting_for_a_table_lock(url, job, checks):
     with ThreadPoolExecutor() as threads, connect(url) as upgrade:
         upgrade.execute("LOCK alkstore._job")
         reply = threads.submit(job.set_progress, 1)
-        sql = "SELECT virtualtransaction FROM pg_locks WHERE NOT granted"
-        until(lambda: waits.update(upgrade.execute(sql)) or len(waits) > 2 or reply.done())
+        until(lambda: len(checks) > 2 or reply.done())
     assert reply.result()
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_call_keeps_waiting_for_another_process(store, url, job, checks):
+    with ThreadPoolExecutor() as threads, locked_by_another_process(url), connect(url) as unrelated:
+        store.queue("q").enqueue(2, tx=unrelated)
+        reply = threads.submit(job.ack)
+        until(lambda: len(checks) > 2 or reply.done())
+    assert reply.result()
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_restricted_role_finds_the_transactions_of_every_driver(store, url):
+    async def check(job):
+        for driver in psycopg, psycopg2:
+            with closing(driver.connect(url)) as tx:
+                tx.cursor().execute(LOCK)
+                with pytest.raises(Busy, match=f"process {tx.info.backend_pid}"):
+                    job.ack()
+        async with AsyncExitStack() as stack:
+            await (await begin("pool", store, url, stack)).execute(LOCK)
+            with pytest.raises(Busy, match="as tx="):
+                job.ack()
+
+    store.queue("q").enqueue(1)
+    role = f"worker_{uuid4().hex}"
+    with psycopg.connect(url, autocommit=True) as admin:
+        admin.execute(f"CREATE ROLE {role} LOGIN; SELECT alkstore.grant_worker('{role}')")
+        try:
+            with alkstore.open(f"{url}{'&' if '?' in url else '?'}user={role}") as restricted:
+                asyncio.run(check(job := restricted.queue("q").claim_one("w")))
+                assert job.ack()
+        finally:
+            admin.execute(f"DROP OWNED BY {role}; DROP ROLE {role}")
 
 
 @pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 @pytest.mark.parametrize("engine", ["postgres"])
-def test_joining_and_the_timeout_work_behind_pgbouncer(store, url):
+def test_joining_and_the_timeout_work_behind_pgbouncer(store, url, checks):
     store.queue("q").enqueue(1)
     with pgbouncer.PgBouncer(urlsplit(url).port, "transaction") as pooler:
         pooled_url = pooler.url(url.rpartition("/")[2])
@@ -290,4 +408,10 @@ def test_joining_and_the_timeout_work_behind_pgbouncer(store, url):
             tx.execute("SELECT alkstore.heartbeat('q', %s, 1)", [job.id])
             with pytest.raises(Busy, match="as tx="):
                 job.set_progress(2)
+            tx.rollback()
+            with ThreadPoolExecutor() as threads, locked_by_another_process(pooled_url):
+                checks.clear()
+                reply = threads.submit(job.heartbeat)
+                until(lambda: len(checks) > 2 or reply.done())
+            assert reply.result()
     assert committed(store, job) == 1

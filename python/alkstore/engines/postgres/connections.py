@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import select
-from collections.abc import Generator, Iterator
+from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
 from itertools import count
 from math import inf
@@ -58,6 +58,7 @@ class Connection(psycopg.Connection[TupleRow]):
     """A psycopg connection with a response timeout and a guard against aborted transactions."""
 
     response_timeout_s: float | None = None  # for each wait on the server; None is unlimited
+    while_waiting: Callable[[], None] | None = None  # called ten times a second
     behind_a_pooler = False
     # Whether each call sets READ COMMITTED. None, except in the background behind a pooler.
     sets_isolation: bool | None = None
@@ -85,9 +86,9 @@ class Connection(psycopg.Connection[TupleRow]):
     def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         if self.in_block:
             self.check_transaction()  # otherwise the statement would run in autocommit
-        if self.response_timeout_s is None:
-            return super().wait(gen, *args, **options)
-        return super().wait(_with_timeout(gen, self.response_timeout_s), *args, **options)
+        if self.response_timeout_s is not None or self.while_waiting:
+            gen = _with_timeout(gen, self.response_timeout_s or inf, self.while_waiting)
+        return super().wait(gen, *args, **options)
 
 
 class _Cursor(psycopg.Cursor[Any]):
@@ -127,7 +128,9 @@ def transaction_guard(connection: Connection) -> Iterator[None]:
             connection.close()  # psycopg may still count savepoints that have ended
 
 
-def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any, Any, T]:
+def _with_timeout(
+    gen: Generator[Any, Any, T], seconds: float, while_waiting: Callable[[], None] | None
+) -> Generator[Any, Any, T]:
     """Wrap one of psycopg's wait generators, and raise OperationalError after `seconds`.
 
     psycopg resumes the generator ten times a second even if the socket is not ready.
@@ -139,6 +142,8 @@ def _with_timeout(gen: Generator[Any, Any, T], seconds: float) -> Generator[Any,
             ready = yield wait_for
             if not ready and monotonic() >= deadline:
                 raise psycopg.OperationalError(f"no response within {seconds:g} s")
+            if not ready and while_waiting:
+                while_waiting()
             wait_for = gen.send(ready)
     except StopIteration as end:
         result: T = end.value
@@ -348,7 +353,9 @@ class PreparedStatements:
 def _result(connection: Connection) -> pq.abc.PGresult:
     """Wait for the result of the statement that was sent, and raise its error if it failed."""
     try:
-        results = _results(connection.pgconn, connection.response_timeout_s or inf)
+        results = _results(
+            connection.pgconn, connection.response_timeout_s or inf, connection.while_waiting
+        )
     except (KeyboardInterrupt, SystemExit):
         if connection.pgconn.transaction_status == pq.TransactionStatus.ACTIVE:
             with suppress(psycopg.Error):  # the pool discards a connection that is still busy
@@ -372,7 +379,9 @@ def _error(result: pq.abc.PGresult) -> psycopg.Error:
     return kind(result.get_error_message(), info=result)
 
 
-def _results(pgconn: pq.abc.PGconn, timeout_s: float) -> list[pq.abc.PGresult]:
+def _results(
+    pgconn: pq.abc.PGconn, timeout_s: float, while_waiting: Callable[[], None] | None = None
+) -> list[pq.abc.PGresult]:
     """Finish sending a query, and return its results, or raise OperationalError on a timeout.
 
     This follows "Asynchronous Command Processing" in the libpq manual.
@@ -387,6 +396,8 @@ def _results(pgconn: pq.abc.PGconn, timeout_s: float) -> list[pq.abc.PGresult]:
                 while not (ready := _poll(pgconn.socket, events, _WAIT_INTERVAL_S)):
                     if monotonic() >= deadline:
                         raise psycopg.OperationalError(f"no response within {timeout_s:g} s")
+                    if while_waiting:
+                        while_waiting()
                 if ready != _WRITABLE:
                     pgconn.consume_input()
                 is_sending = is_sending and pgconn.flush()

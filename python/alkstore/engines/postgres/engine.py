@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
+from functools import partial
 from typing import TypeVar
 from weakref import WeakSet
 
@@ -12,7 +13,8 @@ from psycopg.rows import TupleRow
 
 from ...calls import Call, postgres
 from ...calls.known import locks_job
-from ...errors import Busy, NotInstalled, StoreClosed, Unavailable
+from ...calls.transaction import Transaction
+from ...errors import NotInstalled, StoreClosed, Unavailable
 from ..adapters import POSTGRES, execute_on, execute_on_async
 from ..inspection import Inspection, check_version, install_command
 from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_version
@@ -21,28 +23,13 @@ from ..retries import LogThrottle
 from . import connections as pg
 from .errors import add_grant_advice, errors_by_code, raise_by_code, server_message
 from .notifier import PostgresNotifier
+from .own_locks import execute_watched
 from .pool import Pool
 
 # A connection is reused without a ping for this long. A closed socket shows without one, and a
 # firewall does not drop a connection that was used so recently.
 _SKIP_PING_S = 0.5
 _SESSION_SKIP_PING_S = 1.0  # background threads repeat a call that fails
-
-# The server cannot detect that a job's call waits for a transaction of the same thread. Unless the
-# session has its own lock_timeout, the call therefore stops this often to look for one.
-_JOB_LOCK_TIMEOUT_MS = 5000
-_WITH_LOCK_TIMEOUT = """{} WHERE CASE current_setting('lock_timeout')
-    WHEN '0' THEN set_config('lock_timeout', '{}', true) <> '' ELSE true END"""
-# Such a transaction has been idle during the whole wait, although the state of another role's
-# session is hidden. One that has locked whole tables is an upgrade or maintenance.
-_IDLE_WRITER = """
-    SELECT current_setting('lock_timeout') <> '0', (
-      SELECT a.pid FROM pg_catalog.pg_stat_activity a
-        JOIN pg_catalog.pg_locks l ON l.pid = a.pid JOIN pg_catalog.pg_class c ON c.oid = l.relation
-      WHERE a.datname = current_database() AND c.relnamespace = $1::text::regnamespace
-        AND l.mode <> 'AccessShareLock' AND pg_blocking_pids(a.pid) = '{}'
-        AND (a.state ~ '^idle' AND a.state_change < now() - $2::int * interval '1 ms') IS NOT FALSE
-      GROUP BY a.pid HAVING bool_and(l.mode ~ '^Row') LIMIT 1)"""
 
 T = TypeVar("T")
 
@@ -151,25 +138,20 @@ class PostgresEngine(_PooledSession, Engine):
         self.notifier.close()
 
     def execute(self, call: Call[T]) -> T:
-        if call.tx is not None or self.is_router or not locks_job(call.sql):
+        if self.is_router or not locks_job(call.sql):
             return super().execute(call)
-        limited = call._replace(sql=_WITH_LOCK_TIMEOUT.format(call.sql, _JOB_LOCK_TIMEOUT_MS))
-        while True:
-            try:
-                return super().execute(limited)
-            except Busy as error:
-                if not isinstance(error.__cause__, psycopg.errors.LockNotAvailable):
-                    raise
-                find = Call(_IDLE_WRITER, (self._schema, _JOB_LOCK_TIMEOUT_MS), list)
-                [(has_own_timeout, pid)] = super().execute(find)
-                if has_own_timeout:
-                    raise
-                if pid is not None:
-                    raise Busy(
-                        f"job {call.values[1]} is locked by an open transaction, probably that of "
-                        f"server process {pid}: if it is your own, pass it to the job's method as "
-                        "tx=, or call the method after the commit"
-                    ) from error.__cause__
+        # A continuation locks the job in a transaction of the store.
+        connection = call.tx.connection if isinstance(call.tx, Transaction) else call.tx
+        if connection is not None and not isinstance(connection, pg.Connection):
+            return super().execute(call)
+        call = self._in_schema(call)
+        run = partial(execute_watched, lambda: pg.connect(pg.parameters(self._url)))
+        try:
+            rows = self._pool.execute(call, run) if connection is None else run(connection, call)
+        except Exception as error:
+            raise_by_code(error, call.tx)
+            raise
+        return call.read(rows)
 
     async def execute_async(self, call: Call[T]) -> T:
         call = self._in_schema(call)

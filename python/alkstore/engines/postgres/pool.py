@@ -56,11 +56,11 @@ class Pool:
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
 
-    def execute(self, call: Call[Any]) -> Rows:
+    def execute(self, call: Call[Any], run: Callable[..., Rows] | None = None) -> Rows:
         """Execute one call on a connection. This is cheaper than a `connection()` block."""
         connection = self._check_out()
         try:
-            return pg.execute(connection, call)
+            return (run or pg.execute)(connection, call)
         except psycopg.errors.ReadOnlySqlTransaction:
             connection.close()  # after a failover, a new connection may reach the new primary
             raise

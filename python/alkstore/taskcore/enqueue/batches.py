@@ -17,7 +17,8 @@ from ...calls.arguments import payload_text, whole_seconds_or_none
 from ...calls.atomic import READ_COMMITTED, atomically
 from ...calls.bulk import check_calls, enqueue_tree
 from ...calls.methods import execute_in_tx
-from ...errors import InvalidOption, InvalidPayload
+from ...engines.joining import blocking_tx, execute_joined, explain_busy
+from ...errors import Busy, InvalidOption, InvalidPayload
 from ...store import StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS
 from .continuation import Continuation
@@ -90,6 +91,8 @@ class Tree:
 
     def enqueue(self) -> list[int]:
         """Enqueue all jobs, and return the IDs of the outermost calls."""
+        if self._after and self._tx is None:
+            self._tx = blocking_tx(self._database.store(None), self._after.job.id)
         store = self._database.store(self._tx)
         with ExitStack() as stack:
             contexts = [
@@ -102,13 +105,19 @@ class Tree:
         return roots
 
     async def aenqueue(self) -> list[int]:
+        given_tx = self._tx
+        if self._after and given_tx is None:
+            self._tx = await blocking_tx(await self._database.async_store(None), self._after.job.id)
         store = await self._database.async_store(self._tx)
         async with AsyncExitStack() as stack:
             contexts = [
                 await stack.enter_async_context(tasks[0]._aenqueueing(payloads, tasks))
                 for tasks, payloads in self._groups()
             ]
-            job_ids = await execute_in_tx(store, partial(self._describe, store, contexts))
+            if self._tx is given_tx:
+                job_ids = await execute_in_tx(store, partial(self._describe, store, contexts))
+            else:
+                job_ids = await execute_joined(store, self._tx, self._describe(store, contexts))
             roots = self._report(contexts, job_ids)
         if inline := self._database.inline:
             await inline.arun(self._new_jobs(), self._tx)
@@ -156,12 +165,17 @@ class Tree:
 
         def in_own_transaction(execute: Execute) -> list[int]:
             sets_isolation = not calls.SINGLE_WRITER and not self._is_in_transaction()
-            with sync_store.transaction() as tx:
-                if sets_isolation:
-                    # At a stricter level, a heartbeat or another child's continuation causes a
-                    # serialization failure.
-                    execute(READ_COMMITTED.within(tx))
-                return run_script(script(), execute, tx)
+            try:
+                with sync_store.transaction() as tx:
+                    if sets_isolation:
+                        # At a stricter level, a heartbeat or another child's continuation causes a
+                        # serialization failure.
+                        execute(READ_COMMITTED.within(tx))
+                    return run_script(script(), execute, tx)
+            except Busy as error:
+                if after:
+                    explain_busy(store, error)
+                raise
 
         return in_own_transaction
 
