@@ -15,6 +15,7 @@ from collections.abc import Callable, Coroutine
 from contextlib import closing, suppress
 from functools import partial
 from inspect import isawaitable
+from threading import Thread
 from typing import Any
 
 from ..calls import Operation
@@ -68,7 +69,7 @@ async def _holder(store: Any, job_id: int) -> Any:
     if not store._sync_store._has_own_connections:
         return None
     if store._calls.SINGLE_WRITER:
-        return await _holder_of_file(store)
+        return await _holder_of_file(store, job_id)
     return await _holder_of_job(store, job_id)
 
 
@@ -88,7 +89,7 @@ async def _holder_of_job(store: Any, job_id: int) -> Any:
     return None
 
 
-async def _holder_of_file(store: Any) -> Any:
+async def _holder_of_file(store: Any, job_id: int) -> Any:
     candidates = [known.tx() for known in known_transactions()]
     django = getattr(sys.modules.get("django.db"), "connections", None)
     if django and not is_async_store(store) and sys.modules["django.conf"].settings.configured:
@@ -101,11 +102,35 @@ async def _holder_of_file(store: Any) -> Any:
                 engine = store._sync_store._engine
                 if driver is engine._connection:
                     return tx
-                if os.path.samefile(
-                    await execute_joined(store, tx, SQLITE_FILE.within(tx)), engine.path
-                ):
+                path = await execute_joined(store, tx, SQLITE_FILE.within(tx))
+                if not os.path.samefile(path, engine.path):
+                    continue
+                # Threads and asyncio tasks can take turns on a driver's connection, so its
+                # transaction may be someone else's.
+                is_private = tx is not driver or (not is_async_store(store) and _has_one_thread(tx))
+                if is_private or await _has_changed_job(store, tx, job_id):
                     return tx
     return None
+
+
+def _has_one_thread(connection: sqlite3.Connection) -> bool:
+    """Return the connection's `check_same_thread`, for which it has no attribute."""
+    limits = []
+
+    def use() -> None:
+        with suppress(sqlite3.ProgrammingError):
+            limits.append(connection.getlimit(sqlite3.SQLITE_LIMIT_LENGTH))
+
+    (thread := Thread(target=use)).start()
+    thread.join()
+    return not limits
+
+
+async def _has_changed_job(store: Any, tx: object, job_id: int) -> bool:
+    read = store._calls.get_statuses([(None, job_id)])
+    [inside] = await execute_joined(store, tx, read.within(tx))
+    [outside] = await _result(store._execute(lambda: read))
+    return (inside.state, inside.progress) != (outside.state, outside.progress)
 
 
 async def _driver(tx: Any) -> Any:

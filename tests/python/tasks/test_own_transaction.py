@@ -119,7 +119,7 @@ def test_async_transactions_are_joined(url):
                 assert await job.set_progress(kind)
                 with suppress(KeyError):
                     async with AsyncExitStack() as stack:
-                        assert await job.heartbeat(tx=await begin(kind, store, url, stack))
+                        assert await job.set_progress(0, tx=await begin(kind, store, url, stack))
                         assert await job.set_progress("lost")
                         assert await job.progress == "lost"
                         raise KeyError
@@ -307,6 +307,37 @@ def test_sqlite_joins_any_known_writer_of_the_same_file(store, url, job, tmp_pat
     with alkstore.open(tmp_path / "other.db") as other, store.transaction(), other.transaction():
         assert job.set_progress(1)
     assert committed(store, job) == 1
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_a_shared_connection_is_joined_only_if_it_has_changed_the_job(url, job):
+    with (
+        ThreadPoolExecutor() as threads,
+        closing(sqlite3.connect(url, check_same_thread=False)) as tx,
+    ):
+        assert job.set_progress(1, tx=tx)
+        assert job.set_progress(2)
+        tx.commit()
+        threads.submit(tx.execute, "BEGIN IMMEDIATE").result()
+        with pytest.raises(Busy):
+            job.ack()
+
+
+@pytest.mark.parametrize("engine", ["sqlite"])
+def test_another_asyncio_tasks_transaction_on_a_known_connection_is_not_joined(url):
+    async def main():
+        async with (
+            alkstore.open_async(url, busy_timeout_s=0.05) as store,
+            aiosqlite.connect(url) as tx,
+        ):
+            await store.queue("q").enqueue(1, tx=tx)
+            await tx.commit()
+            job = await store.queue("q").claim_one("w")
+            await asyncio.ensure_future(tx.execute("BEGIN IMMEDIATE"))
+            with pytest.raises(Busy):
+                await job.ack()
+
+    asyncio.run(main())
 
 
 def test_an_async_task_joins_a_sync_transaction_in_memory():
