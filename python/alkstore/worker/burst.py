@@ -103,6 +103,8 @@ class _BurstSession(Session):
             return self._session.execute(call)
 
     def run_round(self, work: Round) -> RoundResult:
+        if work.results:  # the role may lack only set_result, and the acks are then sent without it
+            return self._session.run_round(work)
         with self._stopping_if_refused():
             return self._session.run_round(work)
 

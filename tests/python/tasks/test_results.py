@@ -348,3 +348,19 @@ def test_inspecting_a_job_does_not_use_its_store(store):
 
 def test_pickled_batch_counts_name_the_module_that_older_releases_have(app):
     assert b"alkstore.job" in pickle.dumps(app.store.queue("q").get_progress(1))
+
+
+@pytest.mark.parametrize("function", ["set_result", "get_parent"])
+def test_a_missing_grant_costs_only_the_result(roles, function):
+    roles.owner.execute("SELECT alkstore.set_history('default', 600)")
+
+    def work(acks: bool) -> int:
+        roles.owner.execute(f'REVOKE ALL ON FUNCTION alkstore.{function} FROM "{roles._made[0]}"')
+        assert not acks or current_job().ack()
+        return 1
+
+    with closing(App(roles.create("worker", "application"))) as app:
+        task = keeping(app, work)
+        ids = [task.enqueue(acks) for acks in (False, True, False, False)]
+        app.worker(burst=True, scheduler=False).run()
+        assert [task.get_status(each).state for each in ids] == ["succeeded"] * 4

@@ -210,3 +210,19 @@ def test_an_invalid_address_or_worker_id_is_a_usage_error(project, options):
     worker = project.start(*options)
     assert worker.status() == 2
     assert options[0] in worker.log
+
+
+def test_a_worker_is_unready_while_a_result_cannot_be_stored(project):
+    keeping = """
+app.history(keep_s=600)
+
+@app.task(name="report", keep_result=True)
+def report():
+    open("read-only", "w").close()
+    return 7
+"""
+    _, get = start(project, source=READ_ONLY_SQLITE + PATIENT + keeping)
+    project.enqueue("report")
+    assert_stays_unready(get)
+    (project.directory / "read-only").unlink()
+    until(lambda: get("/readyz") == (200, "ok"))
