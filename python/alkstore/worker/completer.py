@@ -97,7 +97,7 @@ class Completer:
         """Record the reply to the round with `batch`. Return the outcomes to `report`."""
         for outcome in batch:
             job = outcome.claimed.job
-            if not (unsettled or job._settled_by or job._was_rejected):
+            if not (unsettled or outcome.pending_log or job._settled_by or job._was_rejected):
                 continue
             result = unsettled.get(outcome.claimed.key)
             if result == "locked":  # the database will reject the outcome when it is too late
@@ -183,6 +183,7 @@ class Completer:
             report(self.sent(batch, unsettled))
 
     def _defer(self, outcome: Outcome, has_failed: bool) -> None:
+        outcome.flush_log()  # the traceback may refer to the connection that holds the lock
         outcome.has_failed = has_failed
         outcome.resend_in_s = min(max(2 * outcome.resend_in_s, _FIRST_RESEND_S), _MAX_RESEND_S)
         outcome.resend_at = time.monotonic() + outcome.resend_in_s

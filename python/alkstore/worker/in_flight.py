@@ -134,14 +134,16 @@ class InFlight:
             claimed.drop_payload()
             average_s = run_s if self._average_run_s is None else self._average_run_s
             self._average_run_s = average_s + (run_s - average_s) / 10
-            if claimed in self._abandoned:
+            if is_abandoned := claimed in self._abandoned:
                 self._abandoned.remove(claimed)
-                return False
-            if not (claimed.lost and outcome.call == "release"):
+            elif not (claimed.lost and outcome.call == "release"):
                 # Inside the lock, so that claims() finds the job either here or in the completer.
                 return self._completer.add(outcome)
-        outcome.conclude(is_accepted=False)  # the job ran, so its lapse must count
-        report([outcome])
+        if is_abandoned:
+            outcome.flush_log(is_dead=False)
+        else:
+            outcome.conclude(is_accepted=False)  # the job ran, so its lapse must count
+            report([outcome])
         return False
 
     def take_prefetched(self) -> list[ClaimedJob]:

@@ -2,8 +2,10 @@
 
 import pytest
 
-from alkstore import Fail, Retry, Snooze, Worker
+from alkstore import Fail, Retry, Snooze, Unavailable, Worker
 from alkstore.consume.claimed_job import ClaimedJob
+from alkstore.testing import drain
+from alkstore.worker.completer import Completer
 from alkstore.worker.outcomes import outcome_of, outcome_of_failure
 
 DEAD = "job 1 in queue 'q' failed permanently and is dead after attempt"
@@ -54,3 +56,25 @@ def test_a_job_that_may_survive_its_last_attempt_is_not_logged_as_dead(last_atte
     last_attempt.lost = True
     outcome_of(last_attempt, Fail())
     assert errors(caplog) == []
+
+
+@pytest.mark.parametrize("run", [drain, lambda *args: Worker(*args, burst=True).run()])
+@pytest.mark.parametrize("kind", [Fail, Retry])
+def test_a_cancelled_job_is_not_logged_as_dead(store, caplog, kind, run):
+    def handler(job):
+        store.queue("q").cancel(job.id)
+        raise kind("no such user")
+
+    caplog.set_level("INFO", "alkstore")
+    store.queue("q").enqueue(1, max_attempts=1)
+    run(store, {"q": handler})
+    assert (errors(caplog), caplog.text.count("no such user")) == ([], 1)
+
+
+def test_an_outage_does_not_delay_the_log(store, last_attempt, caplog):
+    completer = Completer(store._engine)
+    completer.add(outcome_of(last_attempt, Fail("no"), awaits_reply=True))
+    completer.failed(completer.take(), Unavailable("down"))
+    assert caplog.messages == [f"{DEAD} 1: no"]
+    completer.flush(store._engine, everything=True)
+    assert caplog.messages == [f"{DEAD} 1: no"]

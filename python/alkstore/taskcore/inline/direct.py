@@ -72,10 +72,13 @@ def settle(
     elif lifespan.has_ended_early():
         outcome = outcome_without_lifespan(claimed, error)
     else:
-        outcome = outcome_of(claimed, error, traceback=inline)
+        outcome = outcome_of(claimed, error, traceback=inline, awaits_reply=True)
     if inline and outcome.call == "retry":
         outcome.delay_s = 0
-    send_now(store, outcome)
+    try:
+        send_now(store, outcome)
+    finally:
+        outcome.flush_log(is_dead=False)  # if the call has failed
     state = job._state
     if on_settled := state.on_settled:
         state.on_settled = None  # it refers to the job

@@ -140,7 +140,7 @@ class InProcessExecutor(Executor):
         elif is_from_signal(error) and self._start_waiting_for_signal(claimed, error):
             return
         else:
-            outcome = outcome_of(claimed, error, self._settings.tracebacks)
+            outcome = outcome_of(claimed, error, self._settings.tracebacks, awaits_reply=True)
         self._on_outcome(outcome)
 
     def _start_waiting_for_signal(self, claimed: ClaimedJob, error: BaseException) -> bool:
