@@ -210,6 +210,9 @@ class Calls(Protocol):
     def get_batch(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
         """Return the parent's queue, which need not be `queue`, and BATCH_COLUMNS, or None."""
 
+    def set_child_error(self, queue: str, job_id: int, attempt: int, error: str) -> Call[bool]:
+        """Call `set_result` with only an error, if the job is a child."""
+
     def get_parent(self, queue: str, job_id: int) -> Call[Sequence[Any] | None]:
         """Return (parent_queue, parent_id, state), or None."""
 

@@ -47,15 +47,19 @@ class ReturnValue(AttemptResult):
     """
 
     def __init__(self, task: Any, job: JobHandle[Any]) -> None:
-        self._name = job.payload[TASK_KEY]
+        self._name, self._queue = job.payload[TASK_KEY], job.queue
         self._keep: bool | None = getattr(task, "keep_result", None)
-        super().__init__(self._name, _JsonCodec(), job)
+        super().__init__(self._name, task.func, _JsonCodec(), job)
         if not self._keep:
             job._state.encode_result = self._encode_explicit
         if job.run_at != job.created_at and _has_history(job):
             # The history has only run_at. An empty result keeps created_at, however the job ends.
             with suppress(Exception):
                 JoiningStore(job)._execute(partial(job._call, "set_result", result=None))
+
+    def missing(self, may_have_none: bool) -> str | None:
+        keeps = declares_history(self._queue) if self._keep is None else self._keep
+        return super().missing(may_have_none or not self._keep) if keeps else None
 
     def returned(self, value: Any) -> None:
         if self._keep or (self._keep is None and value is not None):

@@ -1,5 +1,6 @@
 """A parent gets the results of all its children, or learns which are missing."""
 
+import asyncio
 from decimal import Decimal
 
 import pytest
@@ -62,3 +63,50 @@ def test_a_result_has_an_error_if_history_is_turned_off_while_the_child_runs(eng
     total.after([part.prepare()]).enqueue()
     engine_app.worker(burst=True).run()
     assert [child[2:] for child in seen] == [MISSING]
+
+
+@pytest.mark.parametrize("way", ["ack", "async", "continue_with"])
+def test_a_late_result_has_an_error_as_soon_as_the_parent_can_start(engine_app, way):
+    seen, store = [], engine_app.store
+    engine_app.history(keep_s=600)
+
+    def start_parent():
+        seen.extend(store.queue("totals").claim_one("w").child_results())
+        return 5
+
+    def plain() -> int:
+        if way == "ack":
+            with store.transaction() as tx:
+                current_job().ack(tx=tx)
+        else:
+            engine_app.continue_with([])
+        return start_parent()
+
+    async def awaited():
+        await current_job().ack()
+        return await asyncio.to_thread(start_parent)
+
+    functions = amount, lambda: current_job().ack(result=1), awaited if way == "async" else plain
+    parts = [engine_app.task(each, keep_result=True) for each in functions]
+    total = engine_app.task(lambda: None, name="total", queue="totals")
+    total.after(part.prepare() for part in parts).enqueue()
+    drain(engine_app, queues=["default"])
+    assert [child.result for child in seen] == ["100", 1, None]
+    assert "ack(result=...)" in seen[2].result_error
+
+
+def test_a_child_that_leaves_the_result_to_its_continuation_is_not_listed(engine_app):
+    seen = []
+    engine_app.history(keep_s=600)
+
+    @engine_app.task(keep_result=True)
+    def count(page: int) -> int | None:
+        if page == 2:
+            return page
+        engine_app.continue_with([count.prepare(page + 1)])
+        return None
+
+    total = engine_app.task(lambda: seen.extend(current_job().child_results()), name="total")
+    total.after([count.prepare(1)]).enqueue()
+    drain(engine_app)
+    assert [child[2:] for child in seen] == [(2, None)]

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import logging
+import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
@@ -23,6 +24,11 @@ Kept = TypeVar("Kept", Status[Any], ChildResult)
 MAX_RESULT_BYTES = 1_048_576  # as in SQL, whose refusal would abort the task's own transaction
 
 _PAYLOADS_PER_CALL = 500
+
+_TOO_LATE = (
+    "a value that a task returns after its own ack has committed is not kept: pass it "
+    "as ack(result=...), or call current_job().set_result() before continue_with()"
+)
 
 
 class ResultCodec(Protocol):
@@ -52,12 +58,19 @@ class AttemptResult:
     It does not refer to the handle, because the cycle would keep the payload in memory.
     """
 
-    def __init__(self, task: str, codec: ResultCodec, job: JobHandle[Any]) -> None:
+    def __init__(
+        self, task: str, function: object, codec: ResultCodec, job: JobHandle[Any]
+    ) -> None:
         self._label = f"task {task} (job {job.id}, attempt {job.counted_attempt})"
-        self._codec = codec
+        self._function, self._codec = function, codec
         self._latest: tuple[str | None, str | None] | None = None
         self._is_unsent = False
-        job._state.encode_result = self.encode
+        job._state.encode_result, job._state.missing_result = self.encode, self.missing
+
+    def missing(self, may_have_none: bool) -> str | None:
+        """Return the error for an ack that comes before the result, if a result is expected."""
+        is_expected = not may_have_none or _always_returns_value(self._function)
+        return _TOO_LATE if is_expected and self._latest is None else None
 
     def encode(self, value: Any) -> tuple[str | None, str | None]:
         """Return the `result` and `error` for `set_result`."""
@@ -87,10 +100,7 @@ class AttemptResult:
         encoded, late_error = self.encode(self._value), None
         self._value = None  # the job may wait a long time for its ack
         if job._settled_by == "ack" and encoded != earlier:
-            _, late_error = self._failure(
-                "a value that a task returns after its own ack has committed is not kept: pass it "
-                "as ack(result=...), or call current_job().set_result() before continue_with()"
-            )
+            _, late_error = self._failure(_TOO_LATE)
         object.__setattr__(job, "_result", Result(*encoded, late_error))
 
     def _failure(self, reason: str) -> tuple[None, str | None]:
@@ -99,6 +109,16 @@ class AttemptResult:
 
     def _failure_level(self) -> int:
         return logging.ERROR
+
+
+def _always_returns_value(function: Any) -> bool:
+    """True if the return annotation excludes None. It may name types that cannot be imported."""
+    try:
+        annotation = str(function.__annotations__["return"])
+    except (AttributeError, KeyError, NameError):
+        return False
+    outer = re.sub(r"(?<!Union)(?<!Annotated)\[[^][]*\]", "", annotation)  # as in dict[str, Any]
+    return not re.search(r"\b(None|NoneType|Optional|Any|object)\b", outer)
 
 
 def _to_json(value: Any) -> str:
