@@ -69,7 +69,7 @@ def _route_of(task: Definition, tasks: Mapping[str, Definition]) -> Route:
 
     steps = Steps(task.name, call, task.middleware, task.retry_on)
     if task.result:
-        steps.new_result = partial(AttemptResult, task.name, task.result)
+        steps.new_result = partial(AttemptResult, task.name, task.function, task.result)
     if codecs := {name: each.result for name, each in tasks.items() if each.result}:
         steps.restore_children = partial(restoring_children, codecs)
     if not is_async(task.function):

@@ -108,6 +108,23 @@ def explicit():
 
 
 @task
+def ack_and_return() -> int:
+    with transaction.atomic():
+        current_job().ack(tx=connection)
+    return 5
+
+
+@task
+def only_ack():
+    current_job().ack()
+
+
+@task
+def collect():
+    return [(each.result, bool(each.result_error)) for each in current_job().child_results()]
+
+
+@task
 def report_progress():
     job = current_job()
     with alkstore.open(target()) as other, transaction.atomic():
@@ -171,6 +188,13 @@ def role(*kinds):
 
 
 class Results(TestCase):
+    def test_a_parent_learns_of_a_result_that_came_too_late(self):
+        children = [echo.prepare(1), ack_and_return.prepare(), only_ack.prepare()]
+        result = collect.after(children).enqueue()
+        with self.assertLogs("alkstore", "DEBUG"):
+            run_tasks()
+        assert fresh(result).return_value == [[1, False], [None, True]]
+
     def test_a_result_follows_its_job(self):
         result = echo.get_result(echo.enqueue((1,), two=2).id)
         assert (result.task, result.args, result.kwargs) == (echo, [[1]], {"two": 2})

@@ -48,6 +48,8 @@ class Continuation:
         """Ack and enqueue. `queues` are those of the first jobs, which become the children."""
         parent = yield calls.get_parent(self.job.queue, self.job.id)
         enqueue = describe(parent and parent[0])  # validates the options before the ack
+        if parent and (missing := self.job._missing_result_call(continues=True)):
+            yield from missing.as_script()
         # The ack comes first, so that a lost claim leaves nothing to undo. Other sessions see a
         # live child until the commit, which also adds the new ones.
         # A dead parent accepts children only while it has a live one, so then the ack comes last.
