@@ -3811,10 +3811,11 @@ SELECT
   (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
   r.result, r.result_error
 FROM (
-  SELECT parent_id, id, queue, result, result_error FROM __alkstore_status INDEXED BY __alkstore_status_parent WHERE parent_id IS NOT NULL
+  SELECT parent_id, id, queue, CAST(NULL AS TEXT) AS result,
+    CAST('the result is missing: its history was deleted or turned off' AS TEXT) AS result_error
+  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE outcome = 'lost'
   UNION ALL
-  SELECT parent_id, id, queue, CAST(NULL AS TEXT), CAST('the result is missing: its history was deleted or turned off' AS TEXT)
-  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE outcome = 'lost') r
+  SELECT parent_id, id, queue, result, result_error FROM __alkstore_status INDEXED BY __alkstore_status_parent WHERE parent_id IS NOT NULL) r
 WHERE parent_queue IS NOT NULL;
 
 CREATE VIEW __alkstore_jobs_by_claim AS
