@@ -127,13 +127,15 @@ DECLARE
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_value('result', result, 1048576);
-  -- Without history, a child can still report that it has no result, so that its parent does not overlook it.
-  IF alkstore._history_s(queue) IS NULL
-    AND (checked IS NOT NULL OR NOT EXISTS (SELECT FROM alkstore.child_jobs c WHERE c.job_id = set_result.job_id))
-  THEN
-    RAISE EXCEPTION 'invalid_option: a result requires a queue with history'
-      USING ERRCODE = 'AK003', HINT = format('Call set_history for the queue %L.', queue);
-  ELSIF NOT alkstore._open_status(queue, job_id, attempt) THEN
+  IF alkstore._history_s(queue) IS NULL THEN
+    -- A child can still report that it has no result, so that its parent does not overlook it.
+    PERFORM FROM alkstore.child_jobs c WHERE c.job_id = set_result.job_id;
+    IF checked IS NOT NULL OR NOT FOUND THEN
+      RAISE EXCEPTION 'invalid_option: a result requires a queue with history'
+        USING ERRCODE = 'AK003', HINT = format('Call set_history for the queue %L.', queue);
+    END IF;
+  END IF;
+  IF NOT alkstore._open_status(queue, job_id, attempt) THEN
     IF checked IS NULL AND cut_error IS NOT NULL THEN
       -- A locked record is being deleted. The history has no created_at, and get_status shows the epoch as NULL.
       SELECT a.run_at, a.claimed_at, a.ended_at, a.prune_at INTO acked FROM alkstore._attempt a
