@@ -16,7 +16,7 @@ import alkstore
 from alkstore import web
 from alkstore.calls import postgres
 from alkstore.calls.schedule_query import next_run_query
-from alkstore.tasks import App, Cron
+from alkstore.tasks import App, Cron, current_job
 from tests.harness.features import SKIP_IDS, data_preserved
 from tests.harness.releases import ROOT, releases
 from tests.lint.citus import MOVED
@@ -132,6 +132,30 @@ def test_a_burst_worker_runs_all_limited_jobs_and_those_of_tenants(site, operato
     assert queue.tenant("acme").cancel(job_ids.pop(8))
     site.burst({"limited": lambda job: done.append(job.id)}, concurrency=4)
     assert sorted(done) == job_ids
+
+
+def test_results_are_stored_with_their_acks(site):
+    with closing(App(site.url("operator"), name="results", schema=site.schema)) as app:
+        app.history(queue="results", keep_s=600)
+
+        @app.task(queue="results", keep_result=True)
+        def echo(way: str) -> str | None:
+            if way == "acked":
+                with app.store.transaction() as tx:
+                    assert current_job().ack(tx=tx, result=way)
+                return None
+            if way == "late":
+                assert current_job().ack()
+            return way
+
+        job_ids = [echo.enqueue(way) for way in ("returned", "acked", "late")]
+        app.worker(burst=True).run()
+        statuses = [echo.get_status(job_id) for job_id in job_ids]
+    assert [(each.state, each.result, bool(each.result_error)) for each in statuses] == [
+        ("succeeded", "returned", False),
+        ("succeeded", "acked", False),
+        ("succeeded", None, True),
+    ]
 
 
 def test_a_shared_limit_covers_all_tenants(site, operator):
