@@ -2916,7 +2916,7 @@ $$;
 
 CREATE FUNCTION alkstore._parent_queue_form() RETURNS text
     LANGUAGE sql IMMUTABLE
-    AS $_$ SELECT E', "parent_queue": ("(?:[^"\\\\]|\\\\.)*")[}]$'::text $_$;
+    AS $_$ SELECT replace(', "parent_queue": ("(?:[^"~~]|~~.)*")[}]$', '~', chr(92)) $_$;
 
 CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
     LANGUAGE sql IMMUTABLE

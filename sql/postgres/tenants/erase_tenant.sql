@@ -218,10 +218,10 @@ BEGIN
   RETURN renamed = cardinality(ids);
 END $$;
 
--- Matches the key that the Python package appends to the payload of a child task, and captures its value.
+-- Matches the key that the Python package appends to the payload of a child task, and captures its value. Each ~ is a backslash.
 CREATE OR REPLACE FUNCTION alkstore._parent_queue_form() RETURNS text
 LANGUAGE sql IMMUTABLE
-AS $$ SELECT E', "parent_queue": ("(?:[^"\\\\]|\\\\.)*")[}]$'::text $$;
+AS $$ SELECT replace(', "parent_queue": ("(?:[^"~~]|~~.)*")[}]$', '~', chr(92)) $$;
 
 -- Lists the jobs in a range of IDs whose parent_queue belongs to the tenant. A name with JSON escapes has at most 1530 characters.
 CREATE OR REPLACE FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS bigint[]
