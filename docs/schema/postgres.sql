@@ -3501,7 +3501,7 @@ BEGIN
       PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
     END IF;
   END IF;
-  UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = revived;
+  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
   IF FOUND THEN
     UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
   END IF;

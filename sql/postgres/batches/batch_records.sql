@@ -11,7 +11,7 @@
 CREATE TABLE IF NOT EXISTS alkstore._batch (
   job_id           bigint PRIMARY KEY,
   created_at       timestamptz NOT NULL,
-  earlier_attempts bigint NOT NULL,  -- unused since 0.18.0
+  earlier_attempts bigint NOT NULL,  -- the parent's attempts at its last revive, for older calls that an upgrade has blocked
   added            bigint NOT NULL,  -- children that are not counted in _batch_tally
   purged_dead      bigint NOT NULL DEFAULT 0,  -- children whose rows cancel_batch has deleted ahead of the parent
   purged_cancelled bigint NOT NULL DEFAULT 0,

@@ -254,8 +254,7 @@ SELECT j.queue FROM alkstore._job j
 WHERE NOT j.ready AND j.due_at <= (SELECT alkstore._now() + interval '1 s') AND j.gated AND j.claim_expires_at IS NULL AND j.run_at < j.due_at;
 
 -- Makes a revived job a waiting parent again if it has a batch, and a live child again if its parent still exists. Neither needs to
--- park the parent, because the claim that reaches it checks its children. A revive that is blocked during an upgrade still passes
--- `attempts`, which is not used.
+-- park the parent, because the claim that reaches it checks its children.
 CREATE OR REPLACE FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -272,7 +271,7 @@ BEGIN
       PERFORM alkstore._wake(parent_queue);  -- claims skip the parent until this transaction ends
     END IF;
   END IF;
-  UPDATE alkstore._batch b SET marked_at = NULL WHERE b.job_id = revived;
+  UPDATE alkstore._batch b SET earlier_attempts = attempts, marked_at = NULL WHERE b.job_id = revived;
   IF FOUND THEN
     UPDATE alkstore._job j SET tracked = true, gated = true WHERE j.id = revived;
   END IF;
