@@ -40,6 +40,7 @@ _EARLIER_RELEASES = [
     "0.15.0",
     "0.16.0",
     "0.17.0",
+    "0.18.0",
 ]
 # End of generated lines
 
