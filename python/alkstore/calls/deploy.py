@@ -36,6 +36,12 @@ def locks_with_prefix(calls: Calls, prefix: str) -> Call[Rows]:
     return Call(sql, (prefix, f"{prefix}~"), list)
 
 
+def all_limits(calls: Calls, view: str) -> Call[Rows]:
+    """Return a view's (queue, concurrency, rate, per_s) rows."""
+    prefix = "alkstore_" if calls.SINGLE_WRITER else "alkstore."
+    return Call(f"SELECT queue, concurrency, rate, per_s FROM {prefix}{view}", (), list)
+
+
 def server_time_us() -> Call[int]:
     """Return a PostgreSQL server's Unix time in microseconds."""
     sql = "SELECT (extract(epoch FROM clock_timestamp()) * 1000000)::bigint"

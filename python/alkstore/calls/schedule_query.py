@@ -16,6 +16,19 @@ def next_run_query(calls: Calls) -> Call[Rows]:
     return Call(sql, (), list)
 
 
+def payload_query(calls: Calls, prefix: str, after: str, n: int) -> Call[Rows]:
+    """Return a page of (name, queue, payload). Unlike `schedule_query`, it counts no runs."""
+    sql = """
+        SELECT name, queue, payload::text FROM alkstore.schedules
+        WHERE starts_with(payload::text, $1::text) AND name > $2::text
+        ORDER BY name LIMIT $3::bigint"""
+    if calls.SINGLE_WRITER:
+        sql = """
+            SELECT name, queue, payload FROM alkstore_schedules
+            WHERE instr(payload, ?) = 1 AND name > ? ORDER BY name LIMIT ?"""
+    return Call(sql, (prefix, after, n), list)
+
+
 def schedule_query(
     calls: Calls,
     name: str | None = None,

@@ -17,7 +17,13 @@ from ..errors import AlkstoreError
 from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, limited_queues
 from .backport import UPGRADE, describe_outdated, outdated_version
 from .database import alias
-from .declarations import declared_history, declared_lifespans, declared_limits, declared_middleware
+from .declarations import (
+    declared_history,
+    declared_lifespans,
+    declared_limits,
+    declared_middleware,
+    declared_name,
+)
 
 
 def check_settings(**_: Any) -> list[checks.CheckMessage]:
@@ -26,7 +32,7 @@ def check_settings(**_: Any) -> list[checks.CheckMessage]:
     for backend in backends:
         messages += [*_check_options(backend), *_check_queues(backend)]
     messages += [*_check_limits(backends), *_check_history(backends)]
-    return [*messages, *_check_backport(), *_check_imported()]
+    return [*messages, *_check_backport(), *_check_imported(), *_check_name()]
 
 
 checks.register(check_settings, "alkstore")
@@ -188,6 +194,13 @@ def _check_imported() -> Iterator[checks.CheckMessage]:
             read()
         except ImproperlyConfigured as error:
             yield checks.Error(f"{error}.", hint, id=check_id)
+
+
+def _check_name() -> Iterator[checks.CheckMessage]:
+    try:
+        declared_name()
+    except ImproperlyConfigured as error:
+        yield checks.Error(f"{error}.", "Use a short string, such as 'shop'.", id="alkstore.E016")
 
 
 def _check_known(

@@ -28,6 +28,20 @@ _named: dict[str, Any] = {}  # the tasks that have task_options(name=...)
 _skipped: set[str] = set()  # the apps whose tasks module cannot be imported
 
 _LIMIT_KEYS = (*Limit._fields, "per_tenant", "shared")
+DEFAULT_NAME = "django"
+
+
+def declared_name() -> str:
+    """Return `ALKSTORE_NAME`, or raise `ImproperlyConfigured`."""
+    if (name := getattr(settings, "ALKSTORE_NAME", None)) is None:
+        return DEFAULT_NAME
+    with _validating("ALKSTORE_NAME"):
+        return public_name("name", name)
+
+
+def former_name(name: str) -> str | None:
+    """Return the name under which a project may have stored schedules before it had `name`."""
+    return None if name == DEFAULT_NAME else DEFAULT_NAME
 
 
 def declared_limits() -> dict[str, Limit]:

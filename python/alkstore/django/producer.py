@@ -2,12 +2,13 @@
 
 from __future__ import annotations
 
+import inspect
 import sys
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from contextlib import ExitStack
 from dataclasses import replace
-from functools import partial
+from functools import cached_property, partial
 from typing import Any, Self, TypeVar
 
 from django.db import transaction
@@ -17,7 +18,7 @@ from ..calls import Call
 from ..calls.arguments import seconds, split_tenant
 from ..calls.reserved import ARGS_KEY, BACKEND_KEY, KWARGS_KEY
 from ..store import Store, StoreCalls
-from ..taskcore.declarations import DEBOUNCE_OPTIONS, QUEUE_ARGUMENTS
+from ..taskcore.declarations import DEBOUNCE_OPTIONS, QUEUE_ARGUMENTS, call_signature
 from ..taskcore.enqueue.batches import Tree
 from ..taskcore.enqueue.continuation import Continuation
 from ..taskcore.enqueue.producer import Declared, Enqueueing, PreparedCall, Producer, enqueue_step
@@ -25,7 +26,13 @@ from ..taskcore.execution.middleware import TaskContext
 from . import store
 from .connections import overwrite
 from .database import alias
-from .declarations import declared_limits, declared_middleware, declared_task
+from .declarations import (
+    declared_limits,
+    declared_middleware,
+    declared_name,
+    declared_task,
+    former_name,
+)
 from .exceptions import classes_named, framework_error
 from .execution import new_result
 from .framework import BaseTaskBackend, TaskResult, is_task, normalize_json
@@ -88,7 +95,8 @@ class DjangoProducer(Producer):
             middleware=(),  # _in_middleware applies it
             find_queue=lambda store, name: store.queue(name, **queue_options),
             limits=declared_limits() if has_tenant else {},
-            app_name="django",
+            app_name=(app_name := declared_name()),
+            former_app_name=former_name(app_name),
             queue_options=queue_options,
             app_queues=self.backend.queues,
             tenant_limit_hint=_PER_TENANT_LIMIT,
@@ -136,6 +144,22 @@ class DjangoProducer(Producer):
     def _encode(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> tuple[Any, Any]:
         return normalize_json(args), normalize_json(kwargs)
 
+    def _refusal(self, payload: dict[str, Any]) -> str | None:
+        context = [None] if self.task.takes_context else []
+        # A decorator that names its own parameters can pass anything to the function.
+        outer = inspect.unwrap(self.task.func, stop=_names_parameters)
+        if hasattr(outer, "__wrapped__"):
+            return None
+        try:
+            self._signature.bind(*context, *payload[ARGS_KEY], **payload[KWARGS_KEY])
+        except TypeError as error:
+            return str(error)
+        return None
+
+    @cached_property
+    def _signature(self) -> inspect.Signature:
+        return call_signature(self.task.func)
+
     def _using(self, changes: Mapping[str, Any]) -> Self:
         if not changes or changes is self._changes:
             return self
@@ -175,6 +199,11 @@ class DjangoTree(Tree):
 
     def _is_in_transaction(self) -> bool:
         return not transaction.get_autocommit(using=alias())
+
+
+def _names_parameters(function: Any) -> bool:
+    code = getattr(function, "__code__", None)
+    return bool(code and code.co_argcount + code.co_kwonlyargcount)
 
 
 def _as_declared(task: Any) -> Any:

@@ -26,8 +26,18 @@ from ..taskcore.deploy.settings import SignalNotices
 from ..worker.loggers import escape_loggers
 from . import store
 from .database import alias, target
-from .declarations import declared_limits, declared_middleware, import_tasks_modules
+from .declarations import (
+    DEFAULT_NAME,
+    declared_limits,
+    declared_middleware,
+    declared_name,
+    declared_task,
+    former_name,
+    import_tasks_modules,
+)
+from .framework import is_task
 from .lifespans import project_lifespan
+from .producer import DjangoProducer
 from .routes import router
 from .signals import has_finished_receivers
 from .sqlite3.pool import close_idle
@@ -39,7 +49,6 @@ log = logging.getLogger("alkstore")
 # Django logs the exceptions of tasks and receivers. This filter must follow the one in `signals`.
 escape_loggers("django.tasks", "django_tasks", "django.dispatch")
 
-_SCHEDULE_OWNER = "django"
 _DEFAULT_POOL_SIZE = 4  # psycopg_pool's min_size, which is also the default of max_size
 
 
@@ -82,9 +91,27 @@ def _describe(store: Store, selected: Sequence[str] | None) -> Application:
         is_wanted = any(has_finished_receivers(type(backend)) for backend in backends())
         declared = replace(declared, signal_notices=SignalNotices(SIGNAL_QUEUE, is_wanted))
     lifespan, route = project_lifespan(), router(declared_settings, report_killed)
+    name = declared_name()
     return Application(
-        _SCHEDULE_OWNER, store, names, route, periodic, lifespan=lifespan, settings=declared
+        name,
+        store,
+        names,
+        route,
+        periodic,
+        has_default_name=name == DEFAULT_NAME,
+        lifespan=lifespan,
+        settings=declared,
+        find_task=_find_task,
+        former_name=former_name(name),
     )
+
+
+def _find_task(name: str) -> DjangoProducer | None:
+    try:
+        task = declared_task(name)
+    except Exception:  # importing a module can raise anything
+        return None
+    return DjangoProducer(task) if is_task(task) else None
 
 
 def _check_pools(concurrency: int) -> None:

@@ -19,6 +19,7 @@ from ..errors import InvalidOption
 from ..job import Attempt, JobRecord, Progress
 from ..queue import Queue
 from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, queue_of
+from ..taskcore.deploy.schedule_repair import ScheduleRepair
 from ..taskcore.enqueue.batches import BaseBatch
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.schedules.calendars import Cron, Daily
@@ -308,6 +309,15 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     async def aget_schedules(self) -> list[TaskSchedule]:
         """The async version of `get_schedules()`."""
         return await sync_to_async(self.get_schedules)()
+
+    def repair_schedules(
+        self,
+        *,
+        old_name: str | None = None,
+        convert: Callable[[TaskSchedule], PreparedCall] | None = None,
+    ) -> int:
+        """Update the schedules to the task's queue, name and parameters, and count the changes."""
+        return ScheduleRepair(DjangoProducer(self), old_name, convert).run()
 
     def _queue_name(self) -> str:
         return queue_of(self.queue_name, self.tenant)

@@ -35,6 +35,11 @@ class Checks(SimpleTestCase):
     def test_invalid_queues_are_a_warning(self):
         assert found(QUEUES="emails") == found(QUEUES=["emails", ""]) == ["W007"]
 
+    def test_the_name_must_be_able_to_start_a_schedules_name(self):
+        for name in ("shop", None, "", 7, "__alkstore_shop", "x" * 300):
+            with override_settings(ALKSTORE_NAME=name):
+                assert found() == ([] if name in ("shop", None) else ["E016"])
+
     def test_valid_limits(self):
         ALKSTORE_LIMITS = {"emails": {"concurrency": 3, "rate": 100, "per_s": 60}}
         with override_settings(ALKSTORE_LIMITS=ALKSTORE_LIMITS):

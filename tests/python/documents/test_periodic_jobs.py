@@ -94,3 +94,13 @@ def test_a_customer_gets_a_schedule_in_their_time_zone(target: str) -> None:
         assert (found.tenant, f"{found.next_run_at:%a %H:%M %Z}") == ("7", "Sun 23:00 UTC")
         page.unsubscribe(7)
         assert page.weekly_report.get_schedules() == []
+
+
+@pytest.mark.usefixtures("clock")
+def test_the_repair_moves_a_schedule_to_the_changed_task(target: str) -> None:
+    with loaded(PAGE, target) as page:
+        page.subscribe(7, "Asia/Tokyo")
+        assert page.after_deploy() == 1
+        [found] = page.summary.get_schedules()
+        assert (found.queue, found.args, found.kwargs) == ("reports", [7], {"layout": "short"})
+        assert page.weekly_report.get_schedules() == []

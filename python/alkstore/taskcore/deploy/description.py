@@ -9,6 +9,7 @@ from ...job import JobHandle, Limit
 from ...store import Store
 from ...worker import Route
 from ...worker.lifespan import Lifespan
+from ..enqueue.producer import Producer
 from ..schedules.schedule_rows import PeriodicTask
 from .settings import QueueSettings
 
@@ -30,3 +31,5 @@ class Application(NamedTuple):
     has_default_name: bool = False  # such a name changes when the application's module moves
     lifespan: Lifespan | None = None
     settings: QueueSettings = QueueSettings()
+    find_task: Callable[[str], Producer | None] = lambda name: None
+    former_name: str | None = None  # its schedules in `queues` now belong to this application

@@ -17,7 +17,7 @@ from ...errors import StoreClosed
 from ...stop import StopToken
 from ..schedules.periodic import register
 from ..schedules.planning import schedule_arguments
-from ..schedules.schedule_rows import Declaration, stored_schedules
+from ..schedules.schedule_rows import Declaration, StoredSchedule, stored_schedules
 from ..schedules.upkeep import optional_transaction
 from .settings import Change, differing
 from .startup import ADDED, Startup
@@ -55,6 +55,7 @@ class Restorer:
         self._stop = stop
         self._pending: _Repairs = {}
         self._taken: set[str] = set()  # names that another kind of schedule has
+        self._was_superseded = False
 
     def run(self, done: StopToken) -> None:
         while not done.wait(_CHECK_S) and self._startup.has_lease:
@@ -76,12 +77,29 @@ class Restorer:
         if not self._roster.renew() or not self._startup.reads_roster or self._stop.is_set():
             return
         self._roster.read()
-        repairs = self._setting_repairs() | self._schedule_repairs()
+        repairs = self._setting_repairs() | self._schedule_repairs() | self._reports()
         for key, repair in repairs.items():
             if key in previous:
                 repair()
             else:
                 self._pending[key] = repair
+
+    def _reports(self) -> _Repairs:
+        """Report what a version that has gone has left behind, if this worker cannot undo it."""
+        reports: _Repairs = {}
+        if not self._roster.decides_settings():
+            self._startup.examined = frozenset()  # the same version can fail again
+        elif announcements := self._startup.unexamined():
+            reports[announcements] = self._startup.report_undeclared_settings
+        if not self._roster.decides_schedules():
+            self._was_superseded = True
+        elif self._was_superseded:
+            reports[self._report_stranded] = self._report_stranded
+        return reports
+
+    def _report_stranded(self) -> None:
+        self._was_superseded = False
+        self._startup.report_stranded_schedules()
 
     def _setting_repairs(self) -> _Repairs:
         if not self._roster.decides_settings():
@@ -106,7 +124,7 @@ class Restorer:
     def _restore_setting(self, change: Change) -> None:
         # If this were announced first, a failed call would leave a value that seems an operator's.
         change.apply(self._store)
-        self._roster.announce(change.item, change.value)
+        self._roster.announce(change.item, change.value, lasts=True)
         log.warning("restored %s, which another version had changed: %s", change.subject, change)
 
     def _schedule_repairs(self) -> _Repairs:
@@ -127,9 +145,24 @@ class Restorer:
             if name in stored:
                 if stored[name].declaration != task:
                     repairs[name] = partial(self._restore_changed, task)
+                elif self._has_former_twin(task, stored):
+                    repairs[name] = partial(self._register, task)
             elif (task.task, task.queue) not in enqueued:  # otherwise the app has a new name
                 repairs[name] = partial(self._restore_removed, task)
         return repairs
+
+    def _has_former_twin(self, task: Declaration, stored: dict[str, StoredSchedule]) -> bool:
+        """True if a worker with the application's former name has stored the schedule again."""
+        if (former := self._application.former_name) is None:
+            return False
+        twin = stored.get(task._replace(owner=former).name)
+        # That worker would restore a schedule for another queue, again and again.
+        return bool(twin and twin.declaration and twin.declaration.queue == task.queue)
+
+    def _register(self, task: Declaration) -> None:
+        tasks = [each for each in self._application.periodic if each.name == task.task]
+        former = self._application.former_name
+        register(self._store, task.owner, tasks, [task.queue], former_owner=former, remove=False)
 
     def _remove(self, name: str) -> None:
         if self._store.unschedule(name):
@@ -147,8 +180,7 @@ class Restorer:
             self._store.fire_schedules(task.name)  # a new interval drops the due runs
             self._store.set_schedule(**schedule_arguments(task, now, now) | alignment)
         else:
-            tasks = [each for each in self._application.periodic if each.name == task.task]
-            register(self._store, task.owner, tasks, (), remove=False)
+            self._register(task)
         log.warning("restored schedule %s, which another version had changed", task.name)
 
     def _restore_removed(self, task: Declaration) -> None:

@@ -2,7 +2,8 @@
 
 Each worker holds `alkstore-app:APP:worker:ID`, whose owner sorts by the worker's start.
 `alkstore-app:APP:change:ITEM` announces that a worker, and not an operator, has stored a value.
-It only has to last until the running workers have read it.
+For a schedule, it only has to last until the running workers have read it. For a setting, it also
+informs the workers that a rollback starts later.
 """
 
 from __future__ import annotations
@@ -11,6 +12,7 @@ import hashlib
 import re
 import secrets
 import time
+from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple
 
@@ -23,6 +25,7 @@ from ...store import Store
 
 _LEASE_S = 45
 _ANNOUNCEMENT_S = 600
+_LASTING_ANNOUNCEMENT_S = 86400
 _MEMBER = re.compile(r"started=(\d+) id=(\w+) settings=(\w+) scheduler=([01])")
 
 
@@ -106,13 +109,14 @@ class Roster:
         assert self._own
         return max([self._own, *self._others]).settings == self._own.settings
 
-    def announce(self, item: object, value: object) -> None:
+    def announce(self, item: object, value: object, *, lasts: bool = False) -> None:
         """Call this before storing `value`, so that no crash leaves a change unannounced."""
         name, owner = self._announcement(item), digest(value)
         if (previous := self._announced.get(name, owner)) != owner:
             self._store.release_lock(name, previous)
-        if self._own and self._others:
-            self._store.acquire_lock(name, owner, _ANNOUNCEMENT_S)
+        if self._own and (self._others or lasts):
+            ttl_s = _LASTING_ANNOUNCEMENT_S if lasts else _ANNOUNCEMENT_S
+            self._store.acquire_lock(name, owner, ttl_s)
         self._announced[name] = owner
 
     def is_announced(self, item: object, value: object) -> bool:
@@ -122,6 +126,13 @@ class Roster:
     def is_replaced(self, item: object, value: object) -> bool:
         """True if the last value that a worker has stored for `item` is another one."""
         return self._announced.get(self._announcement(item)) not in (None, digest(value))
+
+    def announcements_except(self, items: Iterable[object], value: object) -> frozenset[object]:
+        """Identify the announcements that have neither one of these items nor this value."""
+        names, owner = set(map(self._announcement, items)), digest(value)
+        return frozenset(
+            each for each in self._announced.items() if each[0] not in names and each[1] != owner
+        )
 
     def _announcement(self, item: object) -> str:
         return f"{self._prefix}change:{digest(item)}"

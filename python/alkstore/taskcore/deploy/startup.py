@@ -22,7 +22,8 @@ from ..schedules.upkeep import optional_transaction
 from .description import Application
 from .grants import READ_SCHEDULES, Role
 from .roster import Roster, digest
-from .settings import LIMIT_VIEWS, Change, Declared, describe_limit, differing
+from .settings import LIMIT_VIEWS, Change, Declared, describe_limit, differing, stored_settings
+from .stranded import StrandedSchedules
 
 log = logging.getLogger("alkstore")
 
@@ -56,6 +57,8 @@ class Startup:
         self._scheduler = scheduler
         self._firing = ["fire_schedules"] if burst else ["fire_schedules", "lead_schedules"]
         self._changes: list[Change] = []
+        self._stranded = StrandedSchedules(application, served)
+        self.examined: frozenset[object] = frozenset()  # announcements of undeclared settings
 
     @property
     def runs_scheduler(self) -> bool:
@@ -105,6 +108,35 @@ class Startup:
             if change not in notices:
                 step(partial(self._store, change), f"cannot set {change.subject}")
         step(self._store_signal_notices, "cannot store the queue settings")
+        step(self.report_undeclared_settings, "cannot read the stored declarations")
+        if not stop.is_set():
+            self.report_stranded_schedules()
+
+    def report_stranded_schedules(self) -> None:
+        if self.role.may("schedules"):
+            self._stranded.report()
+
+    def unexamined(self) -> frozenset[object]:
+        """Return the new announcements of settings that this version does not declare."""
+        return self.roster.announcements_except(self.settings, ADDED) - self.examined
+
+    def report_undeclared_settings(self) -> None:
+        """Warn of what another version has stored. Its jobs may still need it, so it stays."""
+        announcements = self.unexamined()
+        if announcements and self.role.may("queue_settings", *LIMIT_VIEWS.values()):
+            queues = {split_tenant(name)[0] for name in (*self.application.queues, *self._served)}
+            for item, value in stored_settings(self.application.store).items():
+                is_undeclared = item not in self.settings and split_tenant(item[1])[0] in queues
+                if is_undeclared and self.roster.is_announced(item, value):
+                    change = Change(*item, value, value)
+                    log.warning(
+                        "%s still applies, although only another version declares it: %s; to "
+                        "remove it, run `%s`",
+                        change.subject,
+                        change,
+                        change.removal(),
+                    )
+        self.examined |= announcements
 
     def _store_signal_notices(self) -> None:
         store, notices = self.application.store, self.application.settings.signal_notices
@@ -220,7 +252,7 @@ class Startup:
             )
 
     def _store(self, change: Change) -> None:
-        self.roster.announce(change.item, change.value)
+        self.roster.announce(change.item, change.value, lasts=True)
         change.apply(self.application.store)
         log.info("%s", change.describe())
 
@@ -238,6 +270,7 @@ class Startup:
             application.periodic,
             application.queues,
             may_have_moved=application.has_default_name,
+            former_owner=application.former_name,
         )
         if self.schedules:
             self.stored_schedules()

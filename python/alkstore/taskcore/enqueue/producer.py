@@ -79,6 +79,7 @@ class Declared:
     app_name: str
     queue_options: Mapping[str, Any]
     app_queues: Container[str] = ()
+    former_app_name: str | None = None
     tenant_limit_hint: str = "app.limit({queue!r}, per_tenant=True)"
 
     def find_tenant_queue(self, store: StoreCalls[Tx], name: str, /) -> Queue[Tx]:
@@ -141,6 +142,10 @@ class Producer:
         """Validate the arguments of a call, and return them as JSON values."""
         raise NotImplementedError
 
+    def _refusal(self, payload: dict[str, Any]) -> str | None:
+        """Return why a worker could not call the task with a stored payload, or None."""
+        raise NotImplementedError
+
     def _using(self, changes: Mapping[str, Any]) -> Self:
         """Return a copy with these arguments of the API's `using()`."""
         raise NotImplementedError
@@ -189,8 +194,16 @@ class Producer:
         return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
 
     def _schedules(self, store: StoreCalls[Any]) -> KeyedSchedules:
-        owner, tx = self._definition.app_name, self._options.get("tx")
-        return KeyedSchedules(store, owner, self.name, self.queue, tx)
+        return KeyedSchedules(
+            store,
+            self._definition.app_name,
+            self.name,
+            self.queue,
+            self._options.get("tx"),
+            has_own_queue="queue" in self._changes or "queue_name" in self._changes,
+            former_owner=self._definition.former_app_name,
+            app_queues=self._definition.app_queues,
+        )
 
     def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
         self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Container, Mapping
 from dataclasses import dataclass
 from datetime import datetime
 from inspect import unwrap
@@ -62,24 +62,23 @@ class KeyedSchedules:
     task: str
     queue: str  # with the tenant
     tx: object = None
+    has_own_queue: bool = False  # True if using() chose the queue
+    former_owner: str | None = None  # its schedules in `app_queues` now belong to `owner`
+    app_queues: Container[str] = ()
 
     def set(
         self, key: ScheduleKey, when: Schedule, payload: dict[str, Any], options: Mapping[str, Any]
     ) -> Any:
         check_no_delay(options)
-        if (size := len(payload_text(payload).encode())) > _MAX_PAYLOAD_BYTES:
-            raise InvalidPayload(
-                f"invalid_payload: the call has {size} bytes, but a schedule allows only "
-                f"{_MAX_PAYLOAD_BYTES}, because each planned run has a copy: pass an ID instead"
-            )
+        check_size(payload)
         periodic = PeriodicTask(
             name=self.task, schedule=when, queue=self.queue, payload=payload, options=options
         )
-        task = Declaration.of(self.owner, periodic, self._text_of(key))
-        return self._run(lambda: self._set(task))
+        task = Declaration.of(self.owner, periodic, self.text_of(key))
+        return self._run(lambda: self._set(task._replace(has_own_queue=self.has_own_queue)))
 
     def remove(self, key: ScheduleKey) -> Any:
-        name = keyed_name(self.task, self._text_of(key))
+        name = keyed_name(self.task, self.text_of(key))
 
         def script() -> Script[bool]:
             if not (yield from self._find(name=name)):
@@ -90,23 +89,30 @@ class KeyedSchedules:
 
     def get(self, key: ScheduleKey) -> Any:
         def script() -> Script[TaskSchedule | None]:
-            found = yield from self._find(name=keyed_name(self.task, self._text_of(key)))
-            return _describe(*found[0]) if found else None
+            found = yield from self._find(name=keyed_name(self.task, self.text_of(key)))
+            return describe(*found[0]) if found else None
 
         return self._run(script)
 
     def all(self) -> Any:
         def script() -> Script[list[TaskSchedule]]:
-            prefix = payload_text({"scheduled_task": self.task}).removesuffix("}")
-            found = yield from self._find(payload_prefix=prefix)
-            return [_describe(*each) for each in found]
+            found = yield from self._find_all()
+            return [describe(*each) for each in found]
 
         return self._run(script)
+
+    def stored(self) -> Any:
+        """Return the `Declaration` and `StoredSchedule` of each schedule."""
+        return self._run(self._find_all)
+
+    def _find_all(self) -> Script[list[tuple[Declaration, StoredSchedule]]]:
+        prefix = payload_text({"scheduled_task": self.task}).removesuffix("}")
+        return self._find(payload_prefix=prefix)
 
     def _run(self, script: Callable[[], Script[Any]]) -> Any:
         return execute_in_tx(self.store, lambda: Call("", (), list, self.tx, script))
 
-    def _text_of(self, key: ScheduleKey) -> str:
+    def text_of(self, key: ScheduleKey) -> str:
         if isinstance(key, bool) or not isinstance(key, ScheduleKey):
             raise InvalidName(
                 "invalid_name: the key of a schedule must be a string, an integer or a UUID, not "
@@ -121,7 +127,7 @@ class KeyedSchedules:
         now, found = yield from reading(self.store._calls, name=task.name).as_script()
         after = now
         if stored := found.get(task.name):
-            self._check_replaceable(task.name, stored.declaration)
+            self.check_replaceable(task.name, stored.declaration)
             if stored.spec == str(task.schedule) and stored.planned_until:
                 after = min(now, stored.planned_until)
             elif stored.spec != str(task.schedule) and stored.next_run_at <= now:
@@ -129,12 +135,12 @@ class KeyedSchedules:
                 fire: Any = self.store._calls.fire_schedules
                 yield fire(lambda call: call, task.name, None)
         arguments = schedule_arguments(task, after, now)
-        describe = unwrap(self.store.set_schedule)  # returns the call instead of executing it
-        call: Call[datetime] = describe(self.store, **arguments)
+        to_call = unwrap(self.store.set_schedule)  # returns the call instead of executing it
+        call: Call[datetime] = to_call(self.store, **arguments)
         return (yield from call.as_script())
 
-    def _check_replaceable(self, name: str, stored: Declaration | None) -> None:
-        if stored is None or not self._is_own(stored):
+    def check_replaceable(self, name: str, stored: Declaration | None) -> None:
+        if stored is None or not self.is_own(stored):
             raise InvalidName(
                 f"invalid_name: task {self.task!r} needs the schedule {name!r}, which something "
                 "else has created: use another key, or remove it with `alkstore unschedule`"
@@ -146,22 +152,32 @@ class KeyedSchedules:
                 "each tenant its own key, or call unschedule() first"
             )
 
-    def _is_own(self, stored: Declaration) -> bool:
+    def is_own(self, stored: Declaration) -> bool:
         """False for a task with the same name that has both another app and another queue."""
-        shares_queue = split_tenant(stored.queue)[0] == split_tenant(self.queue)[0]
-        is_same_app = stored.owner == self.owner or shares_queue
+        shares_queue = stored.base_queue == split_tenant(self.queue)[0]
+        is_inherited = stored.owner == self.former_owner and stored.base_queue in self.app_queues
+        is_same_app = stored.owner == self.owner or shares_queue or is_inherited
         return stored.key is not None and stored.task == self.task and is_same_app
+
+    def finds(self, stored: Declaration) -> bool:
+        tenant = split_tenant(self.queue)[1]
+        return self.is_own(stored) and tenant in (None, split_tenant(stored.queue)[1])
 
     def _find(self, **filters: str) -> Script[list[tuple[Declaration, StoredSchedule]]]:
         _, found = yield from reading(self.store._calls, **filters).as_script()
-        tenant = split_tenant(self.queue)[1]
         return [
             (task, stored)
             for _, stored in sorted(found.items())
-            if (task := stored.declaration)
-            and self._is_own(task)
-            and tenant in (None, split_tenant(task.queue)[1])
+            if (task := stored.declaration) and self.finds(task)
         ]
+
+
+def check_size(payload: dict[str, Any]) -> None:
+    if (size := len(payload_text(payload).encode())) > _MAX_PAYLOAD_BYTES:
+        raise InvalidPayload(
+            f"invalid_payload: the call has {size} bytes, but a schedule allows only "
+            f"{_MAX_PAYLOAD_BYTES}, because each planned run has a copy: pass an ID instead"
+        )
 
 
 def check_no_delay(options: Mapping[str, Any]) -> None:
@@ -173,7 +189,7 @@ def check_no_delay(options: Mapping[str, Any]) -> None:
             )
 
 
-def _describe(task: Declaration, stored: StoredSchedule) -> TaskSchedule:
+def describe(task: Declaration, stored: StoredSchedule) -> TaskSchedule:
     if task.schedule is None:
         raise InvalidSpec(
             f"invalid_spec: this process cannot read {stored.spec!r} of schedule {task.name!r}: "

@@ -49,6 +49,7 @@ def register(
     queues: Container[str],
     *,
     may_have_moved: bool = False,
+    former_owner: str | None = None,
     remove: bool = True,
 ) -> None:
     """Create or update the schedules of `tasks`, and remove the other schedules of `owner`.
@@ -57,6 +58,7 @@ def register(
     `queues` are those of the application. A schedule for another queue is never removed, because it
     may belong to a different application with the same default name, such as `main`.
     `may_have_moved` says that `owner` is the name of a module, which changes when the module moves.
+    The schedules of `former_owner` in `queues` are taken over, even if their tasks have changed.
     Without `remove`, schedules are only created and updated.
     Several workers can call this function at the same time.
 
@@ -80,6 +82,7 @@ def register(
                 "something else has created. Remove it with `alkstore unschedule`, or rename "
                 "the task."
             )
+    inherited = [each for each in declared if each.owner == former_owner and each.queue in queues]
     for name, task in wanted.items():
         twins = [
             other
@@ -87,6 +90,7 @@ def register(
             if other.owner != owner and (other.task, other.queue) == (task.task, task.queue)
         ]
         moved = [twin for twin in twins if may_have_moved and twin.schedule == task.schedule]
+        moved += [each for each in inherited if each.task == task.task]
         if moved:
             _take_over(store, task, [twin.name for twin in moved])
         else:
@@ -111,6 +115,18 @@ def register(
             )
         else:
             _remove(store, name)
+    names = {task.name for task in tasks}
+    undeclared = [each for each in inherited if each.task not in names]
+    for each in undeclared if remove else ():
+        if len(undeclared) < len(inherited):  # the others show that it was this application
+            _remove(store, each.name)
+        else:
+            log.warning(
+                "schedule %s is for queue %r, but this application does not declare it: unless "
+                "it belongs to another application, remove it with `alkstore unschedule`",
+                each.name,
+                each.queue,
+            )
 
 
 def _is_foreign(store: Store, name: str, owner: str) -> bool:

@@ -7,7 +7,7 @@ scheduler can compute further run times for a calendar.
 from __future__ import annotations
 
 import json
-from collections.abc import Iterator, Mapping
+from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
@@ -15,7 +15,7 @@ from functools import lru_cache, partial
 from typing import Any, NamedTuple, TypeAlias
 
 from ...calls import Call, Calls, Rows
-from ...calls.arguments import whole_seconds
+from ...calls.arguments import split_tenant, whole_seconds
 from ...calls.reserved import (
     ARGS_KEY,
     DECLARATION_START,
@@ -25,7 +25,7 @@ from ...calls.reserved import (
     TASK_KEY,
 )
 from ...calls.rows import to_datetime
-from ...calls.schedule_query import schedule_query
+from ...calls.schedule_query import payload_query, schedule_query
 from ...errors import InvalidOption, InvalidSpec
 from ...store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
@@ -67,10 +67,21 @@ class Declaration(NamedTuple):
     payload: Any
     options: dict[str, Any]
     key: str | None = None  # only for a schedule that was made at run time
+    has_own_queue: bool | None = None  # whether using() chose it; unknown before 0.19.0
 
     @property
     def name(self) -> str:
         return f"{self.owner}:{self.task}" if self.key is None else keyed_name(self.task, self.key)
+
+    @property
+    def base_queue(self) -> str:
+        return split_tenant(self.queue)[0]
+
+    def is_left_behind(self, task_queue: str, app_queues: Container[str]) -> bool:
+        """True if the task has moved to `task_queue` without this schedule."""
+        if self.base_queue == task_queue or self.has_own_queue:
+            return False
+        return self.has_own_queue is False or self.base_queue not in app_queues
 
     @classmethod
     def of(cls, owner: str, task: PeriodicTask, key: str | None = None) -> Declaration:
@@ -83,7 +94,7 @@ class Declaration(NamedTuple):
         return cls(owner, task.name, schedule, task.queue, task.payload, options, key)
 
     @classmethod
-    def parse(cls, queue: str, text: str) -> Declaration | None:
+    def parse(cls, queue: str, text: str, *, timing: bool = True) -> Declaration | None:
         """Return the declaration in a payload, or None if it has none."""
         if not text.startswith((DECLARATION_START, KEYED_START)):
             return None
@@ -95,8 +106,10 @@ class Declaration(NamedTuple):
                 task, key, when = data["name"], None, data
             with suppress(InvalidSpec, InvalidOption, ImportError):
                 fields = map(when.get, ("periodic", "cron", "zone"))
-                schedule = _parse_schedule(*fields, when.get("catch_up", "all"))
-            return cls(data["app"], task, schedule, queue, data["job"], data["options"], key)
+                if timing:
+                    schedule = _parse_schedule(*fields, when.get("catch_up", "all"))
+            job, options, own_queue = data["job"], data["options"], data.get("own_queue")
+            return cls(data["app"], task, schedule, queue, job, options, key, own_queue)
         except (LookupError, TypeError, AttributeError, ValueError, RecursionError):
             return None
 
@@ -112,6 +125,8 @@ class Declaration(NamedTuple):
         task = {"app": self.owner, "name": self.task, "job": self.payload, "options": self.options}
         if self.key is None:
             return when | task
+        if self.has_own_queue is not None:
+            task["own_queue"] = self.has_own_queue
         return {"scheduled_task": task.pop("name"), "key": self.key, "when": when} | task
 
     def payload_for(self, calendar: Calendar, run_at: datetime) -> Any:
@@ -168,6 +183,18 @@ def in_pages(store: Store, **filters: Any) -> Iterator[tuple[datetime, str, Stor
         if len(page) < _PAGE_SIZE:
             return
         after = max(page)
+
+
+def keyed_declarations(store: Store) -> Iterator[Declaration]:
+    """Yield the schedules that were made at run time, without the slow parsing of their timings."""
+    name = ""
+    while True:
+        rows = store._execute(partial(payload_query, store._calls, KEYED_START, name, _PAGE_SIZE))
+        for name, queue, payload in rows:
+            if (task := Declaration.parse(queue, payload, timing=False)) and task.name == name:
+                yield task
+        if len(rows) < _PAGE_SIZE:
+            return
 
 
 def _snapshot(rows: Rows) -> Snapshot:

@@ -39,7 +39,7 @@ log = logging.getLogger("alkstore")
 OUTAGE_FIRE_S = 1.0  # how often schedules are fired while a shard is down
 _CONFLICTS = ("55P03", "40001", "40P01")  # lock timeout, serialization failure and deadlock
 _LONGEST_GAP = timedelta(seconds=30)  # no maintained plan runs out in a shorter time
-_WRITING_S = 0.05  # other writers of a SQLite file get a turn after this time
+WRITING_S = 0.05  # other writers of a SQLite file get a turn after this time
 
 _without_transactions: WeakSet[Store] = WeakSet()
 
@@ -122,7 +122,7 @@ class Upkeep:
         except (InvalidName, InvalidOption, InvalidPayload, TypeError, AttributeError) as error:
             log.warning("cannot plan further runs of schedule %s: %s", name, error)
         self._writing_s += time.monotonic() - started_at
-        if self._writing_s > _WRITING_S:
+        if self._writing_s > WRITING_S:
             self._stop.wait(pause_after(calls, self._writing_s))
             self._writing_s = 0.0
 

@@ -1,12 +1,15 @@
 """Versions of an application side by side. The tests run each worker's checks themselves."""
 
+import shlex
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing, contextmanager, suppress
 
 import pytest
 
 from alkstore import Busy, InvalidName, StopToken, Unavailable
+from alkstore.cli.main import main
 from alkstore.taskcore.deploy.restorer import Restorer
+from alkstore.taskcore.deploy.settings import stored_settings
 from alkstore.taskcore.deploy.startup import Startup
 from alkstore.taskcore.schedules import upkeep
 from alkstore.taskcore.schedules.periodic import stored_schedules
@@ -32,9 +35,11 @@ def version(installed_target):
         yield declare
 
 
-def start(app, scheduler=True):
+def start(app, scheduler=True, **changes):
     startup, stop = (
-        Startup(app._application(), ["default"], scheduler=scheduler, burst=False),
+        Startup(
+            app._application()._replace(**changes), ["default"], scheduler=scheduler, burst=False
+        ),
         StopToken(),
     )
     startup.run(stop)
@@ -288,3 +293,59 @@ def test_a_start_that_hangs_while_storing_declarations_is_unhealthy(version, mon
         finally:
             stop.set()
         running.result()
+
+
+@pytest.mark.parametrize("keeps_running", [True, False])
+def test_a_rollback_warns_of_added_settings_with_commands_that_remove_them(
+    store, installed_target, version, clock, caplog, keeps_running
+):
+    failed = version(1)
+    failed.limit("default", per_tenant=True, rate=2)
+    failed.limit("default", shared=True, rate=3)
+    failed.limit("default/tenant=a b", rate=4)
+    failed.limit("default/tenant=operator", rate=5)
+    with closing(App(installed_target, name="shop")) as app:
+        app.task(lambda: None, name="plain")
+        workers = [start(app)] if keeps_running else []
+        new = start(failed)
+        store.queue("default/tenant=operator").set_limit(rate=6)
+        check(*workers, new)
+        assert caplog.messages == []
+        new._roster.leave()
+        clock.advance(3600)
+        [old] = workers or [start(app)]
+        check(old, old, old)
+        commands = [each.split("`")[1] for each in caplog.messages if "still applies" in each]
+        assert len(commands) == 6
+        for command in commands:
+            assert main([*shlex.split(command)[1:], "--url", installed_target]) == 0
+        assert list(stored_settings(store)) == [("set_limit", "default/tenant=operator")]
+        caplog.clear()
+        start(app)
+        assert caplog.messages == []
+
+
+def test_a_rollback_reports_the_schedules_that_the_failed_version_has_made(version, clock, caplog):
+    old, failed = start(version(1)), version(1)
+    failed.task(lambda: None, name="added").schedule(7, "@every 1h")
+    new = start(failed)
+    check(old, new)
+    assert caplog.messages == []
+    new._roster.leave()
+    check(old, old)
+    [message] = caplog.messages
+    assert message.startswith("1 schedule(s) of task 'added' cannot run")
+
+
+def test_a_worker_with_the_former_name_leaves_no_duplicates(store, version, clock):
+    named = start(version(1), former_name="django")
+    restarted = start(version(1, "django"))
+    assert len(schedules(store)) == 4
+    check(named, restarted, restarted)
+    assert sorted(schedules(store)) == ["shop:only1", "shop:shared"]
+
+
+def test_a_new_name_takes_over_changed_schedules_and_removes_undeclared_ones(store, version):
+    start(version(1, "django"))
+    start(version(2), former_name="django")
+    assert sorted(schedules(store)) == ["shop:only2", "shop:shared"]

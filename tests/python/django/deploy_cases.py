@@ -1,0 +1,116 @@
+"""Deploys that change a task or ALKSTORE_NAME. test_deploys.py runs this in the example project."""
+
+import logging
+from functools import wraps
+from importlib import import_module
+from unittest import mock
+
+from django.db import transaction
+from django.test import TransactionTestCase, override_settings
+
+from alkstore import StopToken
+from alkstore.django import store
+from alkstore.django.framework import Task
+from alkstore.django.project import _describe
+from alkstore.django.tasks import Cron, task_options
+from alkstore.taskcore.deploy.startup import Startup
+from alkstore.taskcore.schedules.keyed_schedules import KeyedSchedules
+from alkstore.taskcore.schedules.periodic import register
+from alkstore.taskcore.schedules.schedule_rows import PeriodicTask, stored_schedules
+
+task = import_module(Task.__module__.removesuffix(".base")).task
+YEARLY = Cron("0 8 1 1 *", "Asia/Tokyo")
+
+
+def with_language(function):
+    @wraps(function)
+    def wrapper(language, *args):
+        return function(*args)
+
+    return wrapper
+
+
+@task(queue_name="emails", takes_context=True)
+def report(context, customer, layout): ...
+
+
+@task
+@with_language
+def greet(): ...
+
+
+@task_options(name="tidy", schedule="@every 7d")
+@task
+def tidy(): ...
+
+
+def start():
+    """Store the declarations as a worker does, and return its roster and warnings."""
+    application = _describe(store, None)
+    startup = Startup(application, application.queues, scheduler=True, burst=True)
+    with mock.patch.object(logging.getLogger("alkstore"), "warning") as warning:
+        startup.run(StopToken())
+    return startup.roster, [call.args[0] % call.args[1:] for call in warning.call_args_list]
+
+
+def schedule_earlier(name, queue, key, *args):
+    payload = {"task": name, "args": args, "kwargs": {}}
+    return KeyedSchedules(store, "django", name, queue).set(key, YEARLY, payload, {})
+
+
+class Deploys(TransactionTestCase):
+    def test_stranded_schedules_are_reported_and_repaired(self):
+        next_run_at = schedule_earlier("gone.report", "default/tenant=1", 1, 1, "short")
+        schedule_earlier(report.module_path, "default/tenant=2", 2, 2)
+        schedule_earlier("billing.invoice", "billing", 1)  # another project without a name
+        greet.using(queue_name="emails").schedule(1, YEARLY, "de")
+        moved, changed, renamed = start()[1]
+        assert "do not use its queue 'emails'" in moved
+        assert "missing a required argument: 'layout'" in changed
+        assert "old_name='gone.report'" in renamed
+        with transaction.atomic():
+            assert report.repair_schedules(old_name="gone.report") == 1
+            transaction.set_rollback(True)
+        assert report.repair_schedules(old_name="gone.report") == 1
+        assert report.repair_schedules(convert=lambda old: report.prepare(*old.args, "short")) == 1
+        found = [(it.queue, it.tenant, it.args, it.next_run_at) for it in report.get_schedules()]
+        assert found == [("emails", str(n), [n, "short"], next_run_at) for n in (1, 2)]
+        assert start()[1] == []
+
+    def test_a_project_keeps_its_periodic_tasks_when_it_gains_or_loses_a_name(self):
+        def state():
+            found = stored_schedules(store)[1].items()
+            return {name: (it.next_run_at, it.paused) for name, it in found if "tidy" in name}
+
+        start()
+        store.pause_schedule("django:tidy")
+        other = PeriodicTask.calling("billing.tidy", YEARLY, "billing", {})
+        register(store, "django", [other], (), remove=False)
+        before = state()
+        with override_settings(ALKSTORE_NAME="shop"):
+            assert start()[1] == []
+        assert state() == {
+            "shop:tidy": before["django:tidy"],
+            "django:billing.tidy": before["django:billing.tidy"],
+        }
+        start()
+        assert state() == before
+
+    def test_a_named_project_keeps_the_schedules_that_it_added_at_run_time(self):
+        report.using(queue_name="default").schedule(1, YEARLY, 1, "short")
+        before = report.get_schedules()
+        schedule_earlier(report.module_path, "billing", 2)  # another project has the same task
+        with override_settings(ALKSTORE_NAME="shop"):
+            assert report.get_schedules() == before
+            [message] = start()[1]
+            assert "still belong to 'django'" in message
+            assert report.repair_schedules() == 1
+            assert (report.get_schedules(), start()[1]) == (before, [])
+
+    def test_a_project_with_another_name_is_not_a_later_version(self):
+        roster = start()[0]
+        for name, decides in [("billing", True), ("django", False)]:
+            with override_settings(ALKSTORE_NAME=name):
+                start()
+            roster.read()
+            assert roster.decides_schedules() == decides
