@@ -19,7 +19,6 @@ from ..errors import InvalidOption
 from ..job import Attempt, JobRecord, Progress
 from ..queue import Queue
 from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, queue_of
-from ..taskcore.deploy.schedule_repair import ScheduleRepair
 from ..taskcore.enqueue.batches import BaseBatch
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.schedules.calendars import Cron, Daily
@@ -317,6 +316,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
         convert: Callable[[TaskSchedule], PreparedCall] | None = None,
     ) -> int:
         """Update the schedules to the task's queue, name and parameters, and count the changes."""
+        from ..taskcore.deploy.schedule_repair import ScheduleRepair  # few producers need it
+
         return ScheduleRepair(DjangoProducer(self), old_name, convert).run()
 
     def _queue_name(self) -> str:
