@@ -125,6 +125,7 @@ class App:
             synchronous=synchronous,
         )
         self._definitions: dict[str, Definition] = {}
+        self._tasks: dict[str, Task[..., Any]] = {}
         self._routes: dict[str, Route] = {}  # by task name; a cache that the worker fills
         self._queues: set[str] = set()
         self._periodic: list[PeriodicTask] = []
@@ -480,6 +481,7 @@ class App:
             schedule = validate_schedule(options["schedule"])
             self._periodic.append(PeriodicTask.calling(name, schedule, task.queue, declared))
         self._definitions[name] = definition
+        self._tasks[name] = task
         if keep_result:
             self._settings.results[name] = task.queue
             self._routes.clear()  # any task can be the parent of this one
@@ -530,6 +532,7 @@ class App:
             has_default_name=self._has_default_name,
             lifespan=self._lifespan and self._open_lifespan,
             settings=self._settings,
+            find_task=self._tasks.get,
         )
 
     def _served(self, queues: Iterable[str] | None) -> list[str]:

@@ -33,7 +33,7 @@ from ..calls.reserved import TASK_KEY
 from ..calls.status import Counts, Status
 from ..calls.transaction import AsyncTx, SyncTx
 from ..consume import waiting
-from ..errors import InvalidOption
+from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Progress
 from ..taskcore.enqueue.producer import Declared, PreparedCall, Producer, QueueFinder
 from ..taskcore.execution.results import restored
@@ -429,6 +429,42 @@ class Task(Producer, Generic[P, R, JobId]):
     async def aget_schedules(self) -> list[TaskSchedule]:
         """The async version of `Task.get_schedules()`."""
         return list(await self._schedules(await self._async_store()).all())
+
+    def repair_schedules(
+        self,
+        *,
+        old_name: str | None = None,
+        convert: Callable[[TaskSchedule], PreparedCall] | None = None,
+    ) -> int:
+        """Update the schedules from `Task.schedule()` to the task's queue, name and parameters.
+
+        Each keeps its key, tenant, timing, options, next run and pause. The call can be repeated.
+
+        Args:
+            old_name: Take over the schedules that the task had under this name.
+            convert: Returns a schedule's new call from `Task.prepare()`. It gets the schedules
+                whose arguments the task refuses or, with `old_name`, all schedules.
+
+        Returns:
+            The number of changed schedules.
+
+        Raises:
+            InvalidPayload: The task refuses a schedule's arguments. All are checked first.
+            InvalidName: With the new name, a key is too long or belongs to another tenant.
+            InvalidOption: `Task.using()` has set an option other than `tx` and `tenant`.
+        """
+        from ..taskcore.deploy.schedule_repair import ScheduleRepair  # few producers need it
+
+        return ScheduleRepair(self, old_name, convert).run()
+
+    def _refusal(self, payload: dict[str, Any]) -> str | None:
+        try:
+            self._definition.parameters.restore(json.dumps(payload))
+        except InvalidPayload as error:
+            return str(error).removeprefix("invalid_payload: ")
+        except Exception as error:  # its text could quote an argument
+            return f"a validator raised {type(error).__name__}"
+        return None
 
     def _arguments_in(self, payloads: Iterable[Any]) -> list[dict[str, Any]]:
         """Return the arguments, by parameter name, of the payloads that call this task."""
