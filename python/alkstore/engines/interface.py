@@ -45,6 +45,8 @@ class Engine(Session):
     log_throttled: LogThrottle
     notifier: Notifier
     is_router = False  # True for a PL/Proxy router, which cannot roll back what a shard has done
+    # The monotonic time since which the server has refused the credentials of every new connection.
+    logins_refused_since: float | None = None
 
     def is_outage(self, error: Exception) -> bool:
         """True if the error would also have failed a call on any other queue."""

@@ -13,6 +13,7 @@ from math import inf
 from typing import Any
 
 from ..calls.arguments import split_tenant
+from ..engines.interface import Engine
 from ..errors import AlkstoreError, StoreClosed
 from ..loops import replaces_default_loop
 from ..stop import StopToken, stop_on_signals
@@ -33,6 +34,8 @@ Load = Callable[[], Application]
 _SHORTEST_EXIT_WAIT_S = 1.0  # idle thread pools need a moment to end
 _PROBE_INTERVAL_S = 2.0
 _SLOW_PROBE_S = 5.0  # a database that takes longer to answer counts as down
+# A rotation may take this long. After that, a restart may help, because it loads new credentials.
+_LOGINS_REFUSED_S = 30.0
 
 _loaded: Any = None  # the Application of this process; each child process loads its own
 
@@ -201,6 +204,7 @@ class _HealthChecks:
         self._answered_at = -inf  # the latest probe, unless it failed
         self._back_at = -inf  # when the latest outage ended
         self._is_partial_outage = False
+        self._is_locked_out = False
 
     def probe(self, done: StopToken) -> None:
         store, queue = self._worker.store, next(iter(self._worker.handlers))
@@ -220,12 +224,23 @@ class _HealthChecks:
                     if not self._is_database_up():
                         self._back_at = time.monotonic()
                     self._answered_at = time.monotonic()
+                self._check_logins(store._engine, queue, is_connected=has_answered)
                 done.wait(_PROBE_INTERVAL_S)
+
+    def _check_logins(self, engine: Engine, queue: str, *, is_connected: bool) -> None:
+        if is_connected and engine.logins_refused_since is not None:
+            # An open connection outlives its password, so only a new one shows a recovery.
+            with suppress(Exception), engine.session() as session:
+                session.execute(session.calls.next_due(queue))
+        since = engine.logins_refused_since
+        self._is_locked_out = since is not None and time.monotonic() >= since + _LOGINS_REFUSED_S
 
     def _is_database_up(self) -> bool:
         return time.monotonic() - self._answered_at < _PROBE_INTERVAL_S + _SLOW_PROBE_S
 
     def _why_not_live(self) -> str | None:
+        if self._is_locked_out:
+            return "the database refuses the worker's credentials"
         return self._health.problem(self._back_at if self._is_database_up() else inf)
 
     def _why_not_ready(self) -> str | None:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import re
 from collections.abc import Callable, Collection, Mapping
 from urllib.parse import quote, unquote, urlencode
@@ -89,6 +90,16 @@ def display_name(url: str) -> str:
     parts, given = _parts(url), dict(_parameters(url))
     hosts = parts["hosts"] or ":".join(given[key] for key in ("host", "port") if key in given)
     return hosts + parts["database"]
+
+
+def location(url: str) -> tuple[str | None, ...]:
+    """The parts of a URL that select the server and the database."""
+    parts, given = _parts(url), dict(_parameters(url))
+    user = given.get("user") or unquote(re.split("[:@]", parts["login"].partition("//")[2])[0])
+    database = given.get("dbname") or unquote(parts["database"][1:])
+    if not (database or "service" in given or {"PGDATABASE", "PGSERVICE"} & os.environ.keys()):
+        database = user  # libpq's default
+    return parts["hosts"], database, *map(given.get, ("host", "hostaddr", "port", "service"))
 
 
 def unknown_parameter(url: str, known: Collection[str]) -> str | None:

@@ -94,7 +94,9 @@ class App:
 
     Args:
         target: A file path or a PostgreSQL URL, or a function that returns one at first use, such
-            as `lambda: settings.database_url`. None reads `ALKSTORE_URL` at first use.
+            as `lambda: settings.database_url`. On PostgreSQL, the function is called again for
+            each new connection, from any thread, so that it can return a rotated password. None
+            reads `ALKSTORE_URL` at first use.
         name: Identifies the app's schedules among those of other apps in the same database. The
             default is the name of the module that creates the app.
         inline: Run each task before its `enqueue()` returns, without a worker. See `App.inline`.
@@ -118,6 +120,7 @@ class App:
         self.name = import_name(module) if name is None else sized_name("name", name)
         self._has_default_name = name is None
         self._database = Database(
+            self.name,
             target,
             schema=validate_schema(schema),
             pool_size=at_least(1, "pool_size", pool_size),
@@ -547,7 +550,7 @@ class App:
     def __reduce__(self) -> tuple[Any, ...]:
         """Pickle the app as a reference, which a child process resolves by importing it."""
         modules, database = list(dict.fromkeys(self._modules)), self._database
-        target, schema = database.resolved_target(), database.options["schema"]
+        target, schema = database.renewable_target(), database.options["schema"]
         return _import_app, (*self._location(), modules, self._contents(), target, schema)
 
     def _location(self) -> tuple[str, str]:

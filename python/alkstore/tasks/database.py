@@ -15,6 +15,7 @@ from ..engines.installers import migration_statements
 from ..errors import Busy, InvalidOption
 from ..store import Store, open
 from ..target import Target, is_postgres
+from .credentials import DatabaseFunction
 
 if TYPE_CHECKING:
     from ..taskcore.inline import Inline
@@ -37,8 +38,11 @@ class Database:
     and all but one close theirs again.
     """
 
-    def __init__(self, target: Target | Callable[[], Target] | None, **options: Any) -> None:
+    def __init__(
+        self, app_name: str, target: Target | Callable[[], Target] | None, **options: Any
+    ) -> None:
         self.target = target
+        self._function = DatabaseFunction(app_name, target) if callable(target) else None
         self.options = options  # the other arguments of open()
         self._stores: dict[str, _Opened] = {}
         self.inline: Inline | None = None
@@ -103,8 +107,15 @@ class Database:
             )
         return target
 
-    def _open(self, tx: object) -> _Opened:
+    def renewable_target(self) -> Target:
+        """Like `resolved_target`, but each PostgreSQL connection calls the App's function again."""
         target = self.resolved_target()
+        if self._function and self._function.call is self.target and is_postgres(target):
+            return self._function.renewable(target)
+        return target
+
+    def _open(self, tx: object) -> _Opened:
+        target = self.renewable_target()
         if tx is not None and not is_postgres(target):
             # The first opening of a SQLite file needs the write lock, which `tx` may be holding.
             # A call in `tx` does not use the store's own connection, so any SQLite store can make

@@ -2,10 +2,11 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager
 from functools import partial
-from typing import TypeVar
+from time import monotonic
+from typing import Any, TypeVar
 from weakref import WeakSet
 
 import psycopg
@@ -21,7 +22,13 @@ from ..installers import SCHEMA_VERSION, inspection_query, installer, parse_vers
 from ..interface import Engine, Session
 from ..retries import LogThrottle
 from . import connections as pg
-from .errors import add_grant_advice, errors_by_code, raise_by_code, server_message
+from .errors import (
+    add_grant_advice,
+    errors_by_code,
+    is_login_refusal,
+    raise_by_code,
+    server_message,
+)
 from .notifier import PostgresNotifier
 from .own_locks import execute_watched
 from .pool import Pool
@@ -71,7 +78,7 @@ class PostgresEngine(_PooledSession, Engine):
         self._url = url
         self.is_router = state.is_router
         self._sessions: WeakSet[PostgresSession] = WeakSet()  # closed with the store
-        self._pool = Pool(lambda: pg.connect(pg.parameters(url)), pool_size, _SKIP_PING_S)
+        self._pool = Pool(partial(self._log_in, pg.connect), pool_size, _SKIP_PING_S)
         self.log_throttled = LogThrottle()
         self.notifier = PostgresNotifier(
             self._connect, pg.schema_prefix(schema), self.log_throttled
@@ -145,7 +152,7 @@ class PostgresEngine(_PooledSession, Engine):
         if connection is not None and not isinstance(connection, pg.Connection):
             return super().execute(call)
         call = self._in_schema(call)
-        run = partial(execute_watched, lambda: pg.connect(pg.parameters(self._url)))
+        run = partial(execute_watched, partial(self._log_in, pg.connect))
         try:
             rows = self._pool.execute(call, run) if connection is None else run(connection, call)
         except Exception as error:
@@ -179,7 +186,7 @@ class PostgresEngine(_PooledSession, Engine):
         """Open a session outside the store's pool, for background threads."""
 
         def connect() -> pg.Connection:
-            opened = pg.connect_background(pg.with_worker_id(pg.parameters(self._url), worker_id))
+            opened = self._log_in(pg.connect_background, worker_id)
             if self.is_router:
                 opened.add_notice_handler(self._log_skipped_shard)
             return opened
@@ -204,7 +211,21 @@ class PostgresEngine(_PooledSession, Engine):
     def _connect(self) -> pg.Connection:
         if self._pool.closed:
             raise StoreClosed("the store is closed")
-        return pg.connect_background(pg.parameters(self._url))
+        return self._log_in(pg.connect_background)
+
+    def _log_in(
+        self, connect: Callable[[dict[str, Any]], pg.Connection], worker_id: str = ""
+    ) -> pg.Connection:
+        """Open a connection with the current credentials, and record whether they were refused."""
+        refused_since = None
+        try:
+            return connect(pg.with_worker_id(pg.parameters(self._url), worker_id))
+        except psycopg.OperationalError as error:
+            if is_login_refusal(error):
+                refused_since = self.logins_refused_since or monotonic()
+            raise
+        finally:
+            self.logins_refused_since = refused_since
 
 
 class PostgresSession(_PooledSession):

@@ -19,6 +19,12 @@ _BUSY = {"40001", "40P01", "55P03", "57014"}
 _SERVER_GONE = ("08", "57P")
 # Out of disk, memory or connections; I/O errors; and a read-only server, as after a failover.
 _UNUSABLE = ("53", "58", "25006")
+# libpq gives no SQLSTATE for a failed connection. These are the words of PostgreSQL, PgBouncer and
+# libpq itself. A server that is starting up or has too many connections says none of them.
+_LOGIN_REFUSED = re.compile(
+    r"authentication failed|no password supplied|not permitted to log in|pg_hba\.conf"
+    r'|role ".*" does not exist|no such user|permission denied for database'
+)
 # Finds the lists in core/rights.sql, which say what each grant function provides.
 _RIGHTS = r"\('(producer|application|worker|scheduler|viewer|operator)', '\{([^}]*)\}'"
 
@@ -55,6 +61,11 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
         raise (Unavailable(message) if tx is None else unavailable(message, raised)) from cause
     if code.startswith(_UNUSABLE):
         raise Unavailable(f"PostgreSQL cannot be used: {server_message(cause)}") from cause
+
+
+def is_login_refusal(error: Exception) -> bool:
+    """True if an attempt to connect has reached the server, but failed for its credentials."""
+    return _LOGIN_REFUSED.search(str(error)) is not None
 
 
 def add_grant_advice(error: Exception, refusal: Exception) -> None:

@@ -124,13 +124,13 @@ def test_a_database_outage_makes_a_worker_unready_but_not_unhealthy(pg_project, 
     _, get = start(pg_project, target=url)
     pg_project.enqueue("block_dispatcher", "unblock")  # as a call that gets no answer would
     until(lambda: get("/healthz")[0] == 503)
-    roles.owner.execute(f'ALTER ROLE "{role}" NOLOGIN')
+    roles.owner.execute(f'ALTER ROLE "{role}" CONNECTION LIMIT 0')
     sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
     roles.owner.execute(sql, (role,))
     until(lambda: get("/readyz") == (503, "the database is not answering"))
     assert get("/healthz") == (200, "ok")
     (pg_project.directory / "unblock").touch()
-    roles.owner.execute(f'ALTER ROLE "{role}" LOGIN')
+    roles.owner.execute(f'ALTER ROLE "{role}" CONNECTION LIMIT -1')
     until(lambda: get("/readyz") == (200, "ok"))
 
 
@@ -157,12 +157,12 @@ def test_a_startup_may_wait_for_the_database(pg_project, roles):
     options = ("--start-timeout-s", "1")
     _, get = start(pg_project, *options, source=SYNC_HANG, is_ready=False, target=url)
     until(lambda: get("/healthz")[0] == 503)
-    roles.owner.execute(f'ALTER ROLE "{role}" NOLOGIN')
+    roles.owner.execute(f'ALTER ROLE "{role}" CONNECTION LIMIT 0')
     sql = "SELECT pg_terminate_backend(pid) FROM pg_stat_activity WHERE usename = %s"
     roles.owner.execute(sql, (role,))
     until(lambda: get("/healthz") == (200, "ok"))
     (pg_project.directory / "connected").touch()
-    roles.owner.execute(f'ALTER ROLE "{role}" LOGIN')
+    roles.owner.execute(f'ALTER ROLE "{role}" CONNECTION LIMIT -1')
     until(lambda: get("/readyz") == (200, "ok"))
 
 
