@@ -24,7 +24,7 @@ LAYERS = {
     "consumers": "consume",
     "jobs and locks": "job locks",
     "engines": "engines target",
-    "waiting": "stop wakeup",
+    "waiting": "stop wakeup observer",
     "calls": "calls errors",
 }
 

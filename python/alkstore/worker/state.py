@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from ..engines.interface import BaseStore
 from ..job import Handler
 from ..stop import StopToken
+from .blockers import Blockers
 from .handlers import HandlerLookup
 from .lifespan import Lifespan, LifespanScope
 
@@ -83,6 +84,7 @@ class Shutdown:
         self._forced_at = inf
         self.skips_cleanup = False  # True if busy child processes must be killed at once
         self.lifespan = LifespanScope(settings.lifespan, stop)
+        self.blockers = Blockers(settings.concurrency)
         self.error: BaseException | None = None  # what `run()` raises afterward
 
     def is_requested(self) -> bool:

@@ -8,6 +8,7 @@ from collections.abc import Callable
 from traceback import walk_stack
 from types import FrameType, TracebackType
 from typing import NamedTuple
+from weakref import WeakSet
 
 from ..consume.claimed_job import ClaimedJob
 from ..errors import WorkerStalled
@@ -22,9 +23,10 @@ log = logging.getLogger("alkstore")
 
 _GRACE_S = 1.0  # how long a handler may clean up after its time limit
 # Only a restart ends a hung handler. The worker exits when timed-out handlers have blocked all of
-# its capacity or its event loop, or any part of its capacity or a serial_key, for this long.
+# its capacity or its event loop, or any slot, a serial_key or a lock, for this long.
 _ALL_BLOCKED_S = 30.0
 _ANY_BLOCKED_S = 300.0
+_RETURN_S = 3.0  # how long an overdue handler may take to return after it has released its locks
 
 
 class _Limit(NamedTuple):
@@ -34,11 +36,19 @@ class _Limit(NamedTuple):
     route: Route
 
 
+class _Holding(NamedTuple):
+    locks: str
+    since: float
+    seen_at: float
+
+
 class TimeLimits:
     """Retries the jobs of overdue handlers, replaces their threads, and detects a stall.
 
     A job with a `serial_key` is not retried while its handler runs, because the next job of that
     key could then overlap it. The worker keeps its claim and uses the handler's own outcome.
+    The same applies while a handler holds a lock, which a retry could not acquire. The lock is
+    still renewed, because the handler may still be doing the work that it protects.
     """
 
     def __init__(
@@ -52,6 +62,10 @@ class TimeLimits:
         self._limits: dict[ClaimedJob, _Limit] = {}  # any thread adds and removes entries
         self._overdue: dict[ClaimedJob, _Limit] = {}  # used only by the dispatcher, oldest first
         self._is_held_up = False  # a job would be overdue if its loop had not been blocked
+        self._blockers = shutdown.blockers
+        self._holding: dict[ClaimedJob, _Holding] = {}  # timed-out or cancelled, and with locks
+        self._kept_for_locks: set[ClaimedJob] = set()  # overdue, but not retried yet
+        self._logged_holders: WeakSet[ClaimedJob] = WeakSet()
 
     def started(self, claimed: ClaimedJob, route: Route, executor: Executor) -> None:
         assert route.timeout_s is not None
@@ -66,11 +80,17 @@ class TimeLimits:
 
     def enforce(self, on_capacity: Callable[[], None]) -> None:
         """Deal with overdue handlers. Call `on_capacity` if another job can start as a result."""
+        if self._blockers.given_up:
+            self._watch_locks()
         if not self._limits and not self._overdue:
             return
         now, limits = time.monotonic(), self._limits.copy()
         self._overdue = {c: limit for c, limit in self._overdue.items() if c in limits}
         self._is_held_up = False
+        for claimed in self._kept_for_locks - self._holding.keys():
+            self._kept_for_locks.remove(claimed)
+            if claimed in self._overdue and claimed.job._state.is_timed:
+                self._time_out(claimed, self._overdue[claimed])
         for claimed, limit in limits.items():
             is_late = limit.overdue_at <= now and claimed not in self._overdue
             if is_late and claimed.job._state.is_timed:
@@ -85,6 +105,9 @@ class TimeLimits:
 
     def stall(self) -> WorkerStalled | None:
         """Return the error with which the worker must exit, if there is one."""
+        for claimed, holding in self._holding.items():
+            if holding.seen_at >= holding.since + _ANY_BLOCKED_S:
+                return _stalled(claimed, f"it holds {holding.locks}")
         if not self._overdue and not self._is_held_up:
             return None
         now = time.monotonic()
@@ -107,7 +130,33 @@ class TimeLimits:
                     return _stalled(claimed, f"it blocks serial_key {claimed.job.serial_key!r}")
         return None
 
+    def _watch_locks(self) -> None:
+        """Track the locks of overdue handlers, and of threads that outlive their coroutine."""
+        now, held = time.monotonic(), self._blockers.locks()
+        for claimed, locks in held.items():
+            is_left = claimed.returned_at and claimed in self._blockers.given_up
+            if is_left or claimed in self._overdue:
+                since = self._holding[claimed].since if claimed in self._holding else now
+                self._holding[claimed] = _Holding(locks, since, now)
+                self._log_locks(claimed, locks)
+        for claimed in self._holding.keys() - held.keys():
+            if now >= self._holding[claimed].seen_at + _RETURN_S:
+                del self._holding[claimed]
+
+    def _log_locks(self, claimed: ClaimedJob, locks: str, error: Exception | None = None) -> None:
+        if claimed not in self._logged_holders:
+            self._logged_holders.add(claimed)
+            log.warning(
+                "%s: the handler has timed out or was cancelled, but still holds %s; the worker "
+                "exits if that lasts %g s",
+                claimed,
+                locks,
+                _ANY_BLOCKED_S,
+                exc_info=error,
+            )
+
     def _time_out(self, claimed: ClaimedJob, limit: _Limit) -> None:
+        self._blockers.given_up.add(claimed)
         stack = _traceback(limit.executor.frame(claimed))
         error = timeout_error(limit.timeout_s).with_traceback(stack)
         if claimed.job.serial_key is not None:
@@ -117,6 +166,11 @@ class TimeLimits:
                 limit.timeout_s,
                 exc_info=error if stack else None,
             )
+        elif locks := self._blockers.locks().get(claimed):
+            now = time.monotonic()
+            self._holding[claimed] = _Holding(locks, now, now)
+            self._kept_for_locks.add(claimed)
+            self._log_locks(claimed, locks, error if stack else None)
         elif self._in_flight.abandon([claimed]):
             limit.executor.abandon(claimed)
             claimed.returned_at = time.monotonic()
@@ -146,7 +200,10 @@ def _traceback(innermost: FrameType | None) -> TracebackType | None:
 
 
 def _stalled(claimed: ClaimedJob, consequence: str) -> WorkerStalled:
+    event = (
+        "its claim ended" if claimed.lost and not claimed.job._state.timeout else "its time limit"
+    )
     return WorkerStalled(
-        f"the handler of {claimed} is still running long after its time limit, and {consequence}: "
+        f"the handler of {claimed} is still running long after {event}, and {consequence}: "
         "restart the process, and use processes to run handlers that can hang"
     )

@@ -27,6 +27,7 @@ from ...engines.interface import BaseStore, Engine
 from ...errors import WorkerStalled
 from ...job import check_result
 from ...loops import new_event_loop
+from ...observer import current_handler
 from ..handlers import Route
 from ..outcomes import Outcome, timeout_error
 from ..state import Caller, Settings, Shutdown, spare_threads
@@ -233,6 +234,7 @@ class CoroutineExecutor(InProcessExecutor):
     def _cancel_task(self, claimed: ClaimedJob) -> None:
         # A second cancellation would interrupt the handler's cleanup.
         if (task := self._tasks.get(claimed)) and not task.cancelling():
+            self._shutdown.blockers.given_up.add(claimed)
             task.cancel()
 
     def _create_task(self, claimed: ClaimedJob, route: Route) -> None:
@@ -259,6 +261,7 @@ class CoroutineExecutor(InProcessExecutor):
             self._refuse(claimed)
             return
         owner.set((claimed, self._threads))
+        current_handler.set((self._shutdown.blockers, claimed))
         claimed.called_at = time.monotonic()
         try:
             if route.timeout_s is None:
@@ -301,6 +304,7 @@ class CoroutineExecutor(InProcessExecutor):
             timer.handle = self._loop.call_later(left_s, self._on_timer, claimed, limit_s)
         elif claimed.job._state.is_timed:
             claimed.job._state.timeout = claimed.job._state.timeout or timeout_error(limit_s)
+            self._shutdown.blockers.given_up.add(claimed)
             self._tasks[claimed].cancel()
 
 

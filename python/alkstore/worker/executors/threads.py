@@ -8,11 +8,13 @@ import time
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from contextvars import Context
 from queue import SimpleQueue
 from types import FrameType
 
 from ...consume.claimed_job import ClaimedJob
 from ...job import check_result
+from ...observer import current_handler
 from ..handlers import Route
 from ..outcomes import Outcome
 from ..state import Caller, Settings, Shutdown
@@ -88,6 +90,11 @@ class ThreadExecutor(InProcessExecutor):
             self._is_waking = False
             self._run_waiting_jobs()
 
+    def _context_for(self, claimed: ClaimedJob) -> Context:
+        context = self._context.copy()
+        context.run(current_handler.set, (self._shutdown.blockers, claimed))
+        return context
+
     def _run_waiting_jobs(self) -> None:
         thread_id = threading.get_ident()
         while True:
@@ -100,7 +107,7 @@ class ThreadExecutor(InProcessExecutor):
             self._thread_ids[claimed] = thread_id
             claimed.called_at = time.monotonic()
             try:
-                check_result(self._context.copy().run(route.handler, claimed.job))
+                check_result(self._context_for(claimed).run(route.handler, claimed.job))
             except BaseException as error:  # even sys.exit() fails only the job
                 # The worker has already reported a timeout, and ignores this outcome.
                 self._report(claimed, None if error is claimed.job._state.timeout else error)

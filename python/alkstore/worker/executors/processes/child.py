@@ -22,6 +22,7 @@ from typing import TYPE_CHECKING, Any, ClassVar
 from ....consume.claimed_job import ClaimedJob
 from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle, check_result
+from ....observer import AwaitedJob, current_handler
 from ...forks import default_signals_in_children
 from ...handlers import Routes
 from ...lifespan import LifespanScope
@@ -54,6 +55,7 @@ from .messages import (
     Setup,
     StartFailed,
     TimedOut,
+    Waiting,
     decode_job,
     encode,
     forward_logs,
@@ -205,7 +207,14 @@ class _Child:
             return self._finish(job, error)
         return self._finish(job, None)
 
+    def on_lock(self, job: int, lock: object, *, is_held: bool) -> None:
+        """Do nothing: the process of a stopped handler ends, and its renewals with it."""
+
+    def on_wait(self, job: int, awaited: AwaitedJob) -> None:
+        self._channel.send(Waiting(job, awaited))
+
     def _call(self, job: _ChildJob, context: Context) -> object:
+        context.run(current_handler.set, (self, job.id))
         route = context.run(self._routes.find, job)
         if not route._is_async:
             if "asyncio" in sys.modules:

@@ -44,6 +44,7 @@ from .messages import (
     Setup,
     StartFailed,
     TimedOut,
+    Waiting,
     encode,
     encode_job,
     log_levels,
@@ -382,6 +383,8 @@ class Slot:
                 awaiting, limit_at = end.stack, inf if reason else now
             if isinstance(end, Returned) and reason in (None, "timeout"):
                 reason, limit_at, kill_at = reason if child.exited else None, inf, inf
+            if isinstance(end, Waiting) and end.job_id == job.id:
+                self._shutdown.blockers.on_wait(submission.claimed, end.awaited)
             if isinstance(end, Reported):
                 job._mark_reported()
             if isinstance(end, LifespanEnded) and (drain_s := self._settings.drain_s) is not None:

@@ -2,8 +2,8 @@
 
 The worker sends `Setup`, and the child answers with `Ready` or `StartFailed`. For each job, the
 worker then sends the fields of its handle, and the child answers with `Finished`.
-The child can also send `Logged`, `Settling`, `Returned`, `Reported`, `TimedOut`, `OverMemoryLimit`
-and `LifespanEnded`. It exits when the worker stops sending.
+The child can also send `Logged`, `Settling`, `Returned`, `Reported`, `TimedOut`, `Waiting`,
+`OverMemoryLimit` and `LifespanEnded`. It exits when the worker stops sending.
 
 Before it reads a job, the child sets a byte of shared memory as a receipt. If the child dies, the
 job loses an attempt only if there is a receipt. Unlike a message, it costs no system call.
@@ -22,6 +22,7 @@ from typing import Any, NamedTuple
 
 from ....calls import Result
 from ....job import JobHandle
+from ....observer import AwaitedJob
 
 HEADER = Struct("!Q")
 RECEIPT_BYTE, REASON_BYTE, SHARED_BYTES = 0, 1, 2  # the layout of the shared memory
@@ -82,6 +83,13 @@ class TimedOut(NamedTuple):
     """An async handler has reached its time limit, and is about to be cancelled."""
 
     stack: str
+
+
+class Waiting(NamedTuple):
+    """The handler is still waiting for another job."""
+
+    job_id: int
+    awaited: AwaitedJob
 
 
 class OverMemoryLimit(NamedTuple):

@@ -1,0 +1,117 @@
+"""The locks and waits through which a worker's handlers can keep other jobs from running."""
+
+from __future__ import annotations
+
+import logging
+import time
+from math import inf
+from typing import NamedTuple
+from weakref import WeakSet
+
+from ..calls.arguments import split_tenant
+from ..consume.claimed_job import ClaimedJob
+from ..locks import Lock
+from ..observer import AwaitedJob
+
+log = logging.getLogger("alkstore")
+
+_WARN_AFTER_S = 6.0  # by then, an idle worker would have found the awaited job even by polling
+_WAIT_ENDED_S = 2.5  # a wait that has not been reported for this long has ended
+_CHECK_INTERVAL_S = 0.5  # one handler can have thousands of waits
+_LOG_INTERVAL_S = 300.0
+
+
+class _Wait(NamedTuple):
+    since: float
+    seen_at: float
+
+
+class Blockers:
+    """A worker's `Observer`. It logs waits that look like a deadlock, and lists held locks.
+
+    It never ends a wait, because another worker may still run the awaited job.
+    """
+
+    def __init__(self, concurrency: int) -> None:
+        # Jobs whose handler has timed out or was cancelled. Their threads may still be running.
+        self.given_up: WeakSet[ClaimedJob] = WeakSet()
+        self._concurrency = concurrency
+        self._locks: dict[Lock, ClaimedJob] = {}
+        self._waits: dict[tuple[ClaimedJob, AwaitedJob], _Wait] = {}
+        self._check_at = -inf
+
+    def on_lock(self, job: ClaimedJob, lock: Lock, *, is_held: bool) -> None:
+        if is_held:
+            self._locks[lock] = job
+        else:
+            self._locks.pop(lock, None)
+
+    def locks(self) -> dict[ClaimedJob, str]:
+        """Describe the locks of each handler that holds any."""
+        found: dict[ClaimedJob, str] = {}
+        for lock, claimed in self._locks.copy().items():
+            if lock.held:
+                others = f"{found[claimed]} and " if claimed in found else ""
+                found[claimed] = f"{others}the lock {lock.name!r}"
+        return found
+
+    def log_locks_at_shutdown(self) -> None:
+        for claimed, locks in self.locks().items():
+            log.warning("%s: the handler keeps %s until it or the process ends", claimed, locks)
+
+    def on_wait(self, job: ClaimedJob, awaited: AwaitedJob) -> None:
+        now = time.monotonic()
+        if now < self._check_at - _WARN_AFTER_S - _CHECK_INTERVAL_S:  # silent after a warning
+            return
+        earlier = self._waits.get((job, awaited))
+        since = earlier.since if earlier and now < earlier.seen_at + _WAIT_ENDED_S else now
+        self._waits[job, awaited] = _Wait(since, now)
+        if now >= self._check_at:
+            self._check_at = now + _CHECK_INTERVAL_S
+            if self._log_deadlock(now):
+                self._check_at = now + _LOG_INTERVAL_S
+
+    def _log_deadlock(self, now: float) -> bool:
+        waiting, lasting = set(), []
+        for (claimed, awaited), wait in self._waits.copy().items():
+            has_ended = claimed.returned_at or claimed in self.given_up
+            if has_ended or now >= wait.seen_at + _WAIT_ENDED_S:
+                self._waits.pop((claimed, awaited), None)
+                continue
+            waiting.add(claimed.job.id)
+            if wait.seen_at >= wait.since + _WARN_AFTER_S:
+                lasting.append((claimed, awaited))
+        for claimed, awaited in lasting:
+            if awaited.is_running:
+                continue
+            if len(waiting) >= self._concurrency or claimed.job.alone:
+                log.warning(
+                    "all handlers are waiting for other jobs: %s waits for job %d in queue %r, "
+                    "which only another worker can start; to avoid a deadlock, use a batch "
+                    "instead of waiting, or give the awaited task its own queue and worker",
+                    claimed,
+                    awaited.job_id,
+                    awaited.queue,
+                )
+                return True
+            if held := _held_in(awaited.queue, claimed):
+                log.warning(
+                    "%s holds %s while it waits for job %d, which has not started and may need "
+                    "the same; to avoid a deadlock, use a batch instead of waiting, or give the "
+                    "awaited task its own queue",
+                    claimed,
+                    held,
+                    awaited.job_id,
+                )
+                return True
+        return False
+
+
+def _held_in(queue: str, claimed: ClaimedJob) -> str:
+    """Describe what a running job holds that a job in `queue` might need."""
+    job, held = claimed.job, []
+    if job.serial_key is not None and queue == job.queue:
+        held.append(f"serial_key {job.serial_key!r}")
+    if job.limited and split_tenant(queue)[0] == split_tenant(job.queue)[0]:
+        held.append("a slot of a limit")
+    return " and ".join(held)

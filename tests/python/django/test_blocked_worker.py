@@ -1,0 +1,69 @@
+"""Django's worker reports the waits and locks with which its tasks block other jobs."""
+
+import subprocess
+import sys
+
+import pytest
+
+import alkstore
+from tests.python.helpers.waiting import until
+
+PROJECT = """
+import threading, django
+from importlib import import_module
+from django.conf import settings
+from django.core.management import call_command
+
+settings.configure(
+    INSTALLED_APPS=["alkstore.django"],
+    TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
+    DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "app.db"}},
+)
+django.setup()
+from alkstore.django import store
+from alkstore.django.tasks import task_options
+from alkstore.worker import blockers
+
+blockers._WARN_AFTER_S = 0
+task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+
+@task
+def price(): ...
+
+@task
+def checkout():
+    price.wait(price.enqueue().id, timeout_s=None)
+
+@task
+async def async_checkout():
+    await price.await_job((await price.aenqueue()).id, timeout_s=None)
+
+@task_options(timeout_s=1)
+@task
+def rebuild():
+    with store.lock("nightly", ttl_s=600):
+        threading.Event().wait()
+
+call_command("alkstore_worker")
+"""
+
+
+@pytest.mark.slow
+@pytest.mark.parametrize(
+    ("task", "warning"),
+    [
+        ("checkout", "all handlers are waiting"),
+        ("async_checkout", "all handlers are waiting"),
+        ("rebuild", "still holds the lock 'nightly'"),
+    ],
+)
+def test_a_blocking_task_is_reported(tmp_path, sqlite_path, task, warning):
+    with alkstore.open(sqlite_path) as store:
+        store.queue("default").enqueue({"task": f"__main__.{task}"})
+    log, command = tmp_path / "log", [sys.executable, "-c", PROJECT]
+    with log.open("w") as file, subprocess.Popen(command, cwd=tmp_path, stderr=file) as worker:
+        try:
+            until(lambda: warning in log.read_text() or worker.poll() is not None)
+        finally:
+            worker.kill()
+    assert warning in log.read_text()
