@@ -192,6 +192,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/doctor/schedules.sql
 \ir ops/doctor.sql
 \ir queue/get_job.sql
+\ir queue/end_claims.sql
 
 -- The outbox
 \ir outbox/outbox.sql

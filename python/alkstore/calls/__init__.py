@@ -172,6 +172,11 @@ class Calls(Protocol):
     def claim_job(self, queue: str, job_id: int, worker_id: str) -> Call[Rows]:
         """Return at most one row, as `claim` does."""
 
+    def end_claims(
+        self, queue: str, worker_id: str, job_id: int | None = None, attempt: int | None = None
+    ) -> Call[int]:
+        """Return the number of claims that have ended."""
+
     def notice_id(self, queue: str, dead_id: int) -> Call[int | None]:
         """Return the ID of the notice in `queue` that reports a job that has just died."""
 

@@ -94,17 +94,17 @@ BEGIN
           _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants,
           _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _with_key, _write_receipt, ack, ack_batch,
           acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
-          claim_job, claim_with_capacity, claim_with_key_prefetch, debounce, discard, enqueue, enqueue_batch, erase_tenant,
-          extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent,
-          get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat,
-          is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
-          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
-          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
-          release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry,
-          revive, revoke_all, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_expired,
-          sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}'::pg_catalog.name[])
+          claim_job, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch,
+          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job,
+          get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
+          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
+          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
+          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
+          publish_batch, purge_history, read_stream, release, release, release_lock, renew_lock, replace_job, reschedule,
+          resign_schedules, resume, resume_schedule, retry, revive, revoke_all, save_offset, schedule, set_dead_notice,
+          set_history, set_limit, set_notify_default, set_payload_limit, set_progress, set_result, set_schedule,
+          set_shared_limit, settle_batch, subscribe, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
+          unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.

@@ -54,7 +54,9 @@ BEGIN
   -- An ID can repeat if the sequence was behind (core/sequences.sql). That must not keep the job from ending.
   INSERT INTO alkstore._attempt (job_id, attempt, run_at, claimed_at, ended_at, prune_at, queue, outcome, worker_id, error, payload)
   SELECT
-    j.id, j.attempts, j.run_at, j.claimed_at, CASE WHEN j.claim_expires_at < valid_at THEN j.claim_expires_at ELSE moment END,
+    j.id, j.attempts, j.run_at, j.claimed_at,
+    -- end_claims can move the deadline to the second before the claim.
+    CASE WHEN j.claim_expires_at < valid_at THEN least(greatest(j.claim_expires_at, j.claimed_at), moment) ELSE moment END,
     kept_until, j.queue, CASE WHEN j.claim_expires_at < valid_at THEN 'lapsed' ELSE _record_attempts.outcome END, j.worker_id,
     _record_attempts.error, CASE WHEN _record_attempts.outcome IN ('done', 'cancelled') THEN j.payload END
   FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.claim_expires_at IS NOT NULL

@@ -205,6 +205,7 @@ DROP VIEW IF EXISTS main.alkstore_debounced;
 DROP VIEW IF EXISTS main.alkstore_deleted;
 DROP VIEW IF EXISTS main.alkstore_discard;
 DROP VIEW IF EXISTS main.alkstore_doctor;
+DROP VIEW IF EXISTS main.alkstore_end_claims;
 DROP VIEW IF EXISTS main.alkstore_erase_tenant;
 DROP VIEW IF EXISTS main.alkstore_events;
 DROP VIEW IF EXISTS main.alkstore_extend_calendar;

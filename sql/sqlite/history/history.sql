@@ -31,7 +31,7 @@ BEGIN
   INSERT INTO __alkstore_attempt(job_id, attempt, queue, outcome, worker_id, run_at, claimed_at, ended_at, prune_at, error, payload)
   SELECT
     j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
-    min(j.claim_expires_at, c.now), c.now + s.history_s, NEW.error,
+    min(max(j.claim_expires_at, j.claimed_at), c.now), c.now + s.history_s, NEW.error,
     iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
   FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
