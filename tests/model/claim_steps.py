@@ -8,6 +8,7 @@ from typing import Any
 from tests.model.drivers import JOB_COLUMNS, dispatch
 from tests.model.job import Job
 from tests.model.machine_base import OUTBOX_QUEUE, Handle, MachineBase
+from tests.model.tenants import base_queue
 
 
 class ClaimSteps(MachineBase):
@@ -48,6 +49,23 @@ class ClaimSteps(MachineBase):
             ),
         )
         self.claims += [job.claim for job in taken]
+
+    def end_claims(self, rng: Random) -> None:
+        queue, id, attempt = self.choose_handle(rng)
+        queue, worker_id = rng.choice((queue, base_queue(queue))), rng.choice(("w1", "w1", "w2"))
+        # Only a call with a job ID is sure to find a claim that the clock has made valid again.
+        by_id = rng.random() < 0.3 or any(
+            self.model.now <= (job.claim_expires_at or 0) < self.latest_now
+            for job in self.model.live.values()
+        )
+        number = rng.choice((attempt, None))
+        self.log_step(f"end claims of {worker_id} in {queue}: job {by_id and id}, attempt {number}")
+        self.assert_agree(
+            self.model.end_claims(queue, worker_id, id if by_id else None, number),
+            lambda driver: driver.end_claims(
+                queue, worker_id, self.engine_id(driver, id) if by_id else None, number
+            ),
+        )
 
     def avoid_own_notices(self, queue: str) -> None:
         """Keep a claim from adding a notice to its own queue, which it may or may not return."""

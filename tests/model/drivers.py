@@ -203,6 +203,10 @@ class Postgres(Driver, streams.Postgres):
         sql = "SELECT alkstore.ack_batch(%s, %s::bigint[], %s::bigint[])"
         return int(self.run(sql, queue, ids, attempts)[0][0])
 
+    def end_claims(self, *arguments: Any) -> bool:
+        sql = "SELECT alkstore.end_claims(%s, %s, %s::bigint, %s::bigint)"
+        return bool(self.run(sql, *arguments)[0][0])
+
     def cancel(self, queue: str, id: int) -> bool:
         sql = f"SELECT {self._function('cancel')}(%s, %s::bigint)"
         return bool(self.run(sql, queue, id)[0][0])
@@ -471,6 +475,10 @@ class Sqlite(Driver, streams.Sqlite):
             "SELECT ?, value ->> 0, value ->> 1 FROM json_each(?) RETURNING job_id"
         )
         return len(self.run(sql, queue, json.dumps(list(zip(ids, attempts, strict=True)))))
+
+    def end_claims(self, *arguments: Any) -> bool:
+        sql = "INSERT INTO alkstore_end_claims VALUES (?, ?, ?, ?) RETURNING 1"
+        return bool(self.run(sql, *arguments))
 
     def cancel(self, queue: str, id: int) -> bool:
         sql = f"INSERT INTO alkstore_cancel({self.kind}, job_id) VALUES (?, ?) RETURNING job_id"

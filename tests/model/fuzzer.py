@@ -161,6 +161,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "claim_with_capacity": ("queue", *CAPACITY_CLAIM),
     "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM),
     "claim_job": ("queue", "job_id", "worker_id"),
+    "end_claims": ("queue", "worker_id", "job_id", "attempt"),
     "find_claims": ("queue", "instance", "request", "peek"),
     "ack": ("queue", "job_id", "attempt"),
     "release": ("queue", "job_id", "attempt", "delay_s"),

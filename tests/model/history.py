@@ -30,9 +30,11 @@ class Record(NamedTuple):
     def of(cls, job: Job, outcome: str, error: str | None, now: int) -> Record:
         """Describe the job's current claim, which a call with this outcome ends."""
         assert job.claim_expires_at is not None
+        assert job.claimed_at is not None
+        ended_at = min(now, max(job.claim_expires_at, job.claimed_at))
         return cls(
             job.id, job.queue, job.attempts, "lapsed" if job.lapsed(now) else outcome, error,
-            job.worker_id, job.run_at, job.claimed_at, min(now, job.claim_expires_at),
+            job.worker_id, job.run_at, job.claimed_at, ended_at,
             job.payload if outcome in ("done", "cancelled") else None,
         )  # fmt: skip
 

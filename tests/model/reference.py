@@ -501,6 +501,17 @@ class Model(Streams):
             self.dead_letter(job, "failed" if error is None else error)
         return job is not None
 
+    def end_claims(self, queue: str, worker_id: str, id: int | None, attempt: int | None) -> bool:
+        jobs = [
+            job
+            for job in self.live.values()
+            if covers(queue, job.queue) and job.worker_id == worker_id and self.held(*job.claim)
+            if id in (None, job.id) and attempt in (None, job.attempts)
+        ]
+        for job in jobs:
+            job.claim_expires_at = self.now - 1
+        return bool(jobs)
+
     def heartbeat(self, queue: str, id: int, attempt: int | None, extend_s: int | None) -> bool:
         job = self.held(queue, id, attempt)
         if job is not None:

@@ -325,6 +325,7 @@ class StateMachine(
             # Whether a parent that was due while it waited is delayed again is unspecified.
             if job.is_parent and not job.immediate and job.run_at <= self.model.now:
                 self.earliest_now = max(self.earliest_now, job.run_at)
+        self.latest_now = max(self.latest_now, self.model.now)
         self.model.now = now = max(now, self.earliest_now)
         self.on_each_driver(lambda driver: driver.set_now(now))
 

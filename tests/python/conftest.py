@@ -218,6 +218,14 @@ def sqlite_copies(request: pytest.FixtureRequest, sqlite_template: Path) -> Iter
 
 
 @pytest.fixture(autouse=True, scope="session")
+def state_directory(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
+    """Keep the lock files of workers out of the home directory."""
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("XDG_STATE_HOME", str(tmp_path_factory.mktemp("state")))
+        yield
+
+
+@pytest.fixture(autouse=True, scope="session")
 def compiled_templates(tmp_path_factory: pytest.TempPathFactory) -> Iterator[None]:
     """Compile the dashboard's templates once, instead of once for each application."""
     cache = jinja2.FileSystemBytecodeCache(str(tmp_path_factory.mktemp("jinja")))

@@ -3,15 +3,18 @@
 from __future__ import annotations
 
 import logging
+import os
 import threading
 from collections.abc import Callable, Iterable, Iterator
-from contextlib import AbstractContextManager, contextmanager
+from contextlib import AbstractContextManager, contextmanager, nullcontext
 from functools import partial
+from pathlib import Path
 from typing import TYPE_CHECKING, Any
 
 from ..consume.notices import takes_notices
 from ..engines.retries import retry
-from ..errors import AlkstoreError, is_missing_privilege
+from ..errors import AlkstoreError, InvalidOption, WorkerStalled, is_missing_privilege
+from ..locks import unique_owner
 from ..stop import StopToken, UntilStopped
 from ..taskcore.deploy.description import Application as Application
 from ..taskcore.deploy.description import FindRoute as FindRoute
@@ -21,6 +24,8 @@ from ..taskcore.deploy.shard_outage import in_background, may_start_early
 from ..taskcore.deploy.startup import Startup
 from ..taskcore.schedules.periodic import fire_once, maintaining, run_scheduler
 from ..worker import HandlerLookup, Worker
+from . import lock_files
+from .recovery import Recovery
 
 if TYPE_CHECKING:
     from asyncio import AbstractEventLoop
@@ -39,6 +44,8 @@ class AppWorker(Worker[Any]):
         queues: The queues to serve, with their tenants.
         route_in_child: A picklable function that returns `application.route` in a child process.
         scheduler: Whether to register the periodic tasks and run the scheduler.
+        recovery: Whether workers on this machine end each other's claims after a crash.
+        recovery_dir: The directory for their lock files.
         **options: The settings of `Worker`.
     """
 
@@ -49,9 +56,14 @@ class AppWorker(Worker[Any]):
         route_in_child: Callable[[], FindRoute],
         *,
         scheduler: bool,
+        recovery: bool = True,
+        recovery_dir: str | os.PathLike[str] | None = None,
         **options: Any,
     ) -> None:
-        lookup = _Lookup(application.route, route_in_child)
+        if recovery_dir is not None and not (recovery and os.fspath(recovery_dir)):
+            problem = "is empty" if recovery else "conflicts with recovery=False"
+            raise InvalidOption(f"invalid_option: recovery_dir {problem}: remove it")
+        lookup = self._lookup = _Lookup(application.route, route_in_child)
         defaults = {"tracebacks": True, "stop_cancelled": True, "lifespan": application.lifespan}
         options = defaults | {"tenants": True, "sweep_s": _SWEEP_S} | options
         served = application.settings.with_notices(
@@ -64,19 +76,61 @@ class AppWorker(Worker[Any]):
         self._application = application
         self._scheduler = scheduler
         self._scheduler_errors: list[Exception] = []
+        self._scheduler_name = ""
+        self._generated_id = self.worker_id if options.get("worker_id") is None else None
+        self._pid = os.getpid()
+        self._wants_recovery = recovery
+        self._recovery_dir = None if recovery_dir is None else Path(recovery_dir).absolute()
+        self._recovery: Recovery | None = None
         self.has_drained: bool | None = None  # None until it starts to process jobs
 
     def _until_stopped(self, loop: AbstractEventLoop | None = None) -> UntilStopped[None]:
         work = super()._until_stopped(loop)
 
         def run(stop: StopToken) -> None:
-            work.run(stop)
+            self._scheduler_name = unique_owner()
+            if self._pid != os.getpid() and self.worker_id == self._generated_id:
+                # The death of the process that forked this one must not end its claims.
+                self.worker_id = self._generated_id = unique_owner()
+                self._pid = os.getpid()
+            with self._holding_lock_file() if self._wants_recovery else nullcontext():
+                work.run(stop)
             if self.has_drained is not None:
                 self.has_drained = True
             if self._scheduler_errors:
                 raise self._scheduler_errors.pop()
 
         return UntilStopped(run, work.stop)
+
+    @contextmanager
+    def _holding_lock_file(self) -> Iterator[None]:
+        has_own_id = self.worker_id == self._generated_id
+        recovery = None
+        try:
+            recovery = Recovery(
+                self.store._sync_store,
+                self._recovery_dir,
+                self.worker_id,
+                self.handlers if has_own_id else (),
+                self._scheduler_name if self._scheduler else None,
+            )
+        except OSError as error:
+            log.log(
+                logging.WARNING if self._recovery_dir else logging.INFO,
+                "crash recovery is off: %s; choose a directory with --recovery-dir",
+                error,
+            )
+        self._recovery = recovery
+        self._lookup.lock_file = recovery.file.path if recovery else None
+        self._record_claims = recovery.record if recovery and not has_own_id else None
+        try:
+            yield
+        except WorkerStalled:
+            recovery = None  # keep the file, so that the claims of hung threads end with them
+            raise
+        finally:
+            if recovery:
+                recovery.file.remove()
 
     @contextmanager
     def _started(self, stop: StopToken) -> Iterator[None]:
@@ -95,7 +149,7 @@ class AppWorker(Worker[Any]):
             )
             fire_in = self._application.store if self._scheduler else None
             started = in_background(started, stop, self._scheduler_errors.append, fire_in)
-        with started:
+        with self._recovery.watching() if self._recovery else nullcontext(), started:
             self.has_drained = False
             yield
 
@@ -126,7 +180,7 @@ class AppWorker(Worker[Any]):
     def _schedule(self, stop: StopToken) -> None:
         try:
             with _explain_missing_privilege(self._application):
-                run_scheduler(self._application.store, stop)
+                run_scheduler(self._application.store, stop, owner=self._scheduler_name)
         except Exception as error:
             log.error("the scheduler failed, so the worker is shutting down: %s", error)
             self._scheduler_errors.append(error)
@@ -140,12 +194,17 @@ class _Lookup(HandlerLookup):
     def __init__(self, route: FindRoute, route_in_child: Callable[[], FindRoute]) -> None:
         super().__init__(route)
         self._route_in_child = route_in_child
+        self.lock_file: Path | None = None
 
     def __reduce__(self) -> tuple[Any, ...]:
-        return _lookup_in_child, (self._route_in_child,)
+        return _lookup_in_child, (self._route_in_child, self.lock_file)
 
 
-def _lookup_in_child(route_in_child: Callable[[], FindRoute]) -> HandlerLookup:
+def _lookup_in_child(
+    route_in_child: Callable[[], FindRoute], lock_file: Path | None = None
+) -> HandlerLookup:
+    if lock_file:
+        lock_files.hold(lock_file)
     return HandlerLookup(route_in_child())
 
 

@@ -35,6 +35,8 @@ class Options(NamedTuple):
     max_memory_mb: int | None = None
     cleanup_s: float | None = None
     prefetch_keys: bool = False
+    recovery: bool = True
+    recovery_dir: str | None = None
 
 
 def add_options(parser: ArgumentParser) -> None:
@@ -138,6 +140,19 @@ def add_options(parser: ArgumentParser) -> None:
         "crash then blocks more keys until their visibility timeout",
     )
     parser.add_argument(
+        "--recovery-dir",
+        metavar="PATH",
+        help="the directory for the lock files with which workers on one machine detect a crash "
+        "(default: the user's state directory)",
+    )
+    parser.add_argument(
+        "--no-recovery",
+        dest="recovery",
+        action="store_false",
+        help="if this worker crashes, let its jobs wait for their visibility timeout instead of "
+        "restarting within seconds",
+    )
+    parser.add_argument(
         "--health",
         type=parse_address,
         metavar="HOST:PORT",
@@ -171,6 +186,9 @@ def read_options(parsed: Mapping[str, Any]) -> Options:
             sized_name("--worker-id", options.worker_id)
     except (ArgumentTypeError, InvalidName) as error:
         raise InvalidOption(str(error).removeprefix("invalid_name: ")) from None
+    if options.recovery_dir is not None and not (options.recovery and options.recovery_dir):
+        problem = "is empty" if options.recovery else "conflicts with --no-recovery"
+        raise InvalidOption(f"--recovery-dir {problem}: remove it")
     if options.burst and options.reload:
         raise InvalidOption(
             "--burst exits when the queues are empty, but --reload keeps running: pass only one"

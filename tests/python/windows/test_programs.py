@@ -78,6 +78,23 @@ def test_a_worker_wakes_up_and_drains_on_ctrl_c(windows: Windows, url: str, opti
     assert "shop.wait" not in windows.cmd(f"alkstore jobs default --url {url} --json")
 
 
+@pytest.mark.parametrize("option", ["--concurrency=2", "--processes=2 --worker-id=shared"])
+def test_the_jobs_of_a_worker_restart_once_it_is_dead(windows: Windows, option: str) -> None:
+    save_app(windows, "app.db", "import os\nprint(f'pid {os.getpid()}.')" + WAITING_APP)
+    command = f"worker shop:app --recovery-dir=state {option}"
+    windows.cmd("python shop.py")
+    worker = windows.start_alkstore(*command.split())
+    pid = worker.wait_for(r"pid (\d+)\.")[1]
+    worker.wait_for(r"(?<!a)sync task started")
+    worker.wait_for("async task started")
+    assert "has died" not in windows.cmd(f"alkstore {command} --burst")
+    windows.cmd(f'python -c "import os; os.kill({pid}, 9)"')
+    worker.finish(9)
+    (windows.folder / "go").touch()
+    assert windows.cmd(f"alkstore {command} --burst").count("task started") == 2
+    assert not any((windows.folder / "state/alkstore").iterdir())
+
+
 def test_work_runs_a_command_with_the_payload(windows: Windows, url: str) -> None:
     windows.variables["ALKSTORE_URL"] = url
     (windows.folder / "job.json").write_text('{"to": "Zoë"}\r\n', encoding="utf-16")

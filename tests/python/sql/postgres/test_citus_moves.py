@@ -53,6 +53,7 @@ CASES = {
         [HISTORY, "set_limit('q', 2)", SERIAL],
         "job_id, attempt FROM claim_job('q', 101, 'w')",
     ),
+    "end_claims": ([JOBS, CLAIM], "end_claims('q', 'w')"),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
     "retry": ([JOBS, CLAIM], "retry('q', 101, 1)"),
