@@ -16,16 +16,19 @@
 --
 -- One range of the due index holds the claimed and delayed jobs of the queue and all its tenants. It also holds those of a queue
 -- such as `<queue>-2`, so the name is checked again.
+--
+-- The upsert never inserts. An UPDATE cannot fix its join order, and would scan all jobs if ANALYZE ran while the table was small.
 CREATE VIEW IF NOT EXISTS alkstore_end_claims(queue, worker_id, job_id, attempt) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_claims_call INSTEAD OF INSERT ON alkstore_end_claims
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
-  UPDATE __alkstore_job_2 SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock)
-  WHERE id IN (
-    SELECT NEW.job_id UNION ALL
-    SELECT id FROM __alkstore_job_2 WHERE NEW.job_id IS NULL AND ready = 0 AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
-    AND worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
-    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= (SELECT now FROM __alkstore_clock);
+  INSERT INTO __alkstore_job_2 SELECT j.* FROM (
+    SELECT NEW.job_id AS id UNION ALL
+    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+  CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
+  WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
+    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+  ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
   SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;

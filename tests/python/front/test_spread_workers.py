@@ -320,3 +320,11 @@ def test_a_result_for_a_failed_shard_does_not_hold_the_handler(
             assert healthy.wait(healthy.enqueue("up"), timeout_s=60).result == "up"
         assert stranded.wait(job_id, timeout_s=60).result is True
     assert shop.ran == ["stranded", "up"]
+
+
+def test_end_claims_reaches_the_tenants_on_every_shard(pg_url: str) -> None:
+    for queue in *UNSPREAD, *(f"b/tenant={tenant}" for tenant in TENANTS):
+        rows(pg_url, f"SELECT alkstore.enqueue('{queue}', '1')")
+        rows(pg_url, f"SELECT alkstore.claim('{queue}', 'dead')")
+    ended = "SELECT alkstore.end_claims(q, 'dead') FROM unnest('{a, b, c, b}'::text[]) q"
+    assert rows(pg_url, ended) == [(1,), (2,), (1,), (0,)]

@@ -124,3 +124,26 @@ def test_a_burst_sets_expired_backlogs_aside_and_ends(
     ran: list[object] = []
     alkstore.Worker(store, {"q": ran.append}, tenants=True, burst=True).run()
     assert (ran, queue.active_tenants(), queue.sweep_expired()) == ([], [], (303, 0))
+
+
+@pytest.mark.parametrize("is_analyzed", [False, True])
+def test_end_claims_does_not_read_the_backlogs_of_tenants(
+    database: Postgres | Sqlite, is_analyzed: bool
+) -> None:
+    costs = []
+    for size in 2, 10_000:
+        database.call("enqueue", TENANTS.format("q", size), queue="name", payload="'1'")
+        database.call("claim", TENANTS.format("q", 2), queue="name", worker_id="'dead'")
+        is_postgres = isinstance(database, Postgres)
+        if is_analyzed and size == 2:
+            (database.session if is_postgres else database).connection.execute("ANALYZE")
+        if is_postgres:
+            counter = "seq_tup_read + idx_tup_fetch + idx_scan"
+            cost, rows = counted(database.session, counter, "alkstore.end_claims('q', 'dead')")
+        else:
+            cost, rows = database.steps("""
+                INSERT INTO alkstore_end_claims(queue, worker_id) VALUES ('q', 'dead')
+                RETURNING 1""")
+        assert rows == [(2 if is_postgres else 1,)]
+        costs.append(cost)
+    assert costs[1] < 2 * costs[0]
