@@ -13,6 +13,8 @@ CHECK_PYTHON := $(PYTHON) -c 'import sys; sys.exit(sys.version_info < (3, 11) an
 INSTALL_PACKAGES := -m tests.harness.system_packages
 
 export PIP_DISABLE_PIP_VERSION_CHECK := 1
+# Workers that a test kills leave their lock files here.
+export XDG_STATE_HOME := $(CURDIR)/build/state
 # With this set, each of the hundreds of processes that the tests start would compile the package again.
 unexport PYTHONDONTWRITEBYTECODE
 

@@ -133,6 +133,8 @@ def _create_worker(
         start_timeout_s=options.start_timeout_s,
         initializer=partial(_prepare_process, load, options) if options.processes else None,
         lifespan=application.lifespan and _open_loaded_lifespan,
+        recovery=options.recovery,
+        recovery_dir=options.recovery_dir,
         worker_id=options.worker_id,
         stop=stop,
         timeout_s=options.timeout_s,

@@ -434,6 +434,7 @@ class App:
             **options: The settings of `Worker`. Here `tracebacks` and `stop_cancelled` are true by
                 default, and `sweep_s` is 60. With `processes`, the app must be a global variable,
                 and its tasks, middleware and hook must be added when their modules are imported.
+                `recovery=False` turns off crash recovery, and `recovery_dir` moves its lock files.
 
         Raises:
             InvalidOption: The app has no tasks, or child processes cannot import it.

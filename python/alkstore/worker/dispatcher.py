@@ -203,6 +203,8 @@ class Dispatcher:
         self._start_jobs()  # the heartbeat thread may have asked first
 
     def _on_claimed(self, claims: list[ClaimedJob]) -> None:
+        if claims and self._settings._record_claims:
+            self._settings._record_claims(claims, self._in_flight.claims)
         self._burst.has_run_jobs |= bool(claims)
         self._start_jobs()
         if self._heartbeats and claims:

@@ -48,6 +48,7 @@ class Settings(Protocol):
     _default_task: str  # the name in the statistics if a job's route has none
     sweep_s: float | None
     _also_swept: list[str]  # queues to sweep even if the worker does not serve them
+    _record_claims: Callable[..., None] | None  # see Recovery.record
     tracebacks: bool
     stop_cancelled: bool
     burst: bool

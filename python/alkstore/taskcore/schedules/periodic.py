@@ -194,9 +194,9 @@ def _take_over(store: Store, task: Declaration, names: list[str]) -> None:
         log.info("replaced schedule %s with %s, because the app has moved", name, task.name)
 
 
-def run_scheduler(store: Store, stop: StopToken, ttl_s: Duration = 30) -> None:
+def run_scheduler(store: Store, stop: StopToken, ttl_s: Duration = 30, owner: str = "") -> None:
     """Like `Store.run_schedules`, but stand by again after another scheduler has taken over."""
-    scheduler = PlanningScheduler(store, whole_seconds("ttl_s", ttl_s), stop)
+    scheduler = PlanningScheduler(store, whole_seconds("ttl_s", ttl_s), stop, owner)
     while not stop.is_set():
         try:
             scheduler.run(stop)

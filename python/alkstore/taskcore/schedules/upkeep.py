@@ -50,8 +50,8 @@ class PlanningScheduler(Scheduler):
     Otherwise it would make up the runs of an outdated plan, and then those that are added to it.
     """
 
-    def __init__(self, store: Store, ttl_s: int, stop: StopToken) -> None:
-        super().__init__(store, unique_owner(), ttl_s)
+    def __init__(self, store: Store, ttl_s: int, stop: StopToken, owner: str = "") -> None:
+        super().__init__(store, owner or unique_owner(), ttl_s)
         self._upkeep = Upkeep(store, stop)
         self._stop = stop
         self._checked_at: datetime | None = None  # by the database's clock
