@@ -17,14 +17,18 @@ from .formatting import format_iso
 
 _DATE = r"\d{4}-\d\d-\d\d | \d{8} | \d{4}-W\d\d(?:-\d)? | \d{4}W\d\d\d?"
 _OFFSET = r"[+-]\d\d (?: (?::\d\d){1,2} | (?:\d\d){1,2} )?"
+_WEEKDAYS = ("Mon", "Tue", "Wed", "Thu", "Fri", "Sat", "Sun")
+# The dashboard puts the weekday before a run time. A task's scheduled_for ends with the name of its
+# zone in brackets (RFC 9557), which adds nothing to the offset.
 _TIME = re.compile(
     rf"""
+    (?: (?P<weekday>{"|".join(_WEEKDAYS)}) \ + )?
     (?P<date>{_DATE})
     (?: (?: [T_] | ,?\ + | [/@,.:;|](?=\d\d:) )
         (?P<hour>\d\d)
         (?: (?P<colon>:?) (?P<minute>\d\d)
             (?: (?P=colon) (?P<second>\d\d) (?: [.,] (?P<fraction>\d+) )? )? )? )?
-    (?: \ * (?: Z | UTC | GMT | (?P<offset>{_OFFSET}) ) )?
+    (?: \ * (?: Z | UTC | GMT | (?P<offset>{_OFFSET}) (?: \[ [\w/+-]+ \] )? ) )?
     """,
     re.VERBOSE | re.ASCII | re.IGNORECASE,
 )
@@ -66,6 +70,8 @@ def _parse(text: str) -> datetime:
     if match is None:
         raise ValueError(_explain_mismatch(text))
     day = date.fromisoformat(match["date"].upper())
+    if match["weekday"] and match["weekday"].title() != _WEEKDAYS[day.weekday()]:
+        raise ValueError(f"{day} is a {day:%A}; correct the date, or omit the weekday")
     if match["offset"] and not match["hour"]:
         day_text, offset = match["date"], match["offset"]
         raise ValueError(
@@ -88,6 +94,8 @@ def _zone(offset: str | None) -> timezone:
 
 
 def _explain_mismatch(text: str) -> str:
+    if text.endswith(" ago"):
+        return "a listed age is rounded and out of date; use the exact time from `alkstore get`"
     if unix := re.fullmatch(r"@?([0-9]{10})([0-9]{3})?(\.[0-9]+)?", text):
         unit = "milliseconds" if unix[2] else "seconds"
         return (

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import time
 from functools import cache
 
 from ..worker.loggers import enable_loggers, escape_record
@@ -45,6 +46,9 @@ class StreamHandler(logging.StreamHandler):  # type: ignore[type-arg]
     def __init__(self, line_format: str) -> None:
         super().__init__()
         self.formatter = self._own_formatter = logging.Formatter(line_format)
+        # Times are in UTC, so that --since and --before read them correctly even without the Z.
+        self._own_formatter.converter = time.gmtime
+        self._own_formatter.default_msec_format = "%s,%03dZ"
         self._line_format = line_format
         self._date: tuple[float | None, str] = (None, "")  # the latest second, and its text
 

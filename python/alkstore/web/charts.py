@@ -78,7 +78,7 @@ class Chart:
     def height(self, value: int) -> str:
         return f"{value / max(self.value_ticks):.2%}"
 
-    def time(self, n: int, pattern: str = "%b %d %H:%M") -> str:
+    def time(self, n: int, pattern: str = "%Y-%m-%d %H:%M") -> str:
         return datetime.fromtimestamp(self.periods[n], UTC).strftime(pattern)
 
     def format(self, value: int | None, n: int) -> str:

@@ -1,4 +1,4 @@
-"""The commands' log handler writes what the standard handler would, apart from escapes."""
+"""The log handler writes what the standard handler would, apart from escapes and UTC."""
 
 import logging
 import time
@@ -21,6 +21,7 @@ def record(**attributes):
 def test_lines_match_the_standard_formatter(line_format, settings):
     handler, standard = StreamHandler(line_format), logging.Formatter(line_format)
     vars(handler.formatter).update(settings)
+    standard.converter, standard.default_msec_format = time.gmtime, "%s,%03dZ"
     vars(standard).update(settings)
     for attributes in (
         {},

@@ -84,7 +84,7 @@ def test_the_pages_show_an_hour_of_sample_activity(
     ]
     rates = " ".join(f"Sun 2001-09-09 {at}:40 UTC" for at in ("02:39", "02:44", "02:49"))
     days = ("Mon 2001-09-10", "Tue 2001-09-11", "Wed 2001-09-12")
-    digests = " ".join(f"{day} 03:00:00 CEST" for day in days)
+    digests = " ".join(f"{day} 03:00:00+02:00" for day in days)
     assert seen(target, "/schedules").rows == [
         ["Schedule", "Next runs", "Last run", "Details"],
         ["exchange-rates every 5m", f"7m 30s ago {rates}", "", "Queue imports"],

@@ -246,7 +246,8 @@ def _schedules(options: argparse.Namespace) -> Iterable[str]:
     columns = (
         *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT", "LAST")),
         *([Column("SKIPPED")] if has_skips else []),
-        *(Column(title, truncate=truncate) for title in ("RUNS", "ERROR", "PAYLOAD")),
+        Column("RUNS", truncate=_truncate_runs),
+        *(Column(title, truncate=truncate) for title in ("ERROR", "PAYLOAD")),
     )
 
     def cells(row: Row) -> list[str]:
@@ -274,10 +275,20 @@ def _format_skips(row: Row) -> str:
 
 def _format_runs(runs: list[datetime]) -> str:
     """Format local times briefly: a date is not repeated, and seconds appear only if needed."""
-    clock = "%H:%M:%S" if any(run.second for run in runs) else "%H:%M"
+    precision = "seconds" if any(run.second for run in runs) else "minutes"
+
+    def clock(run: datetime) -> str:
+        text = run.isoformat(timespec=precision).partition("T")[2]
+        return text.removesuffix("+00:00") if run.tzinfo is UTC else text
+
     days = groupby(runs, datetime.date)
-    text = ", ".join(f"{day} {' '.join(f'{run:{clock}}' for run in group)}" for day, group in days)
+    text = ", ".join(f"{day} {' '.join(map(clock, group))}" for day, group in days)
     return f"{text} UTC" if runs and runs[0].tzinfo is UTC else text
+
+
+def _truncate_runs(text: str, width: int) -> str:
+    """Truncate between words, because a time that has lost its offset would be read as UTC."""
+    return text if len(text) <= width else f"{text[: width - 1].rpartition(' ')[0]} …"
 
 
 def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
