@@ -31,7 +31,7 @@ def test_a_time_from_the_log_selects_the_job_that_failed(command, target, tmp_pa
     started_at = datetime.now(UTC)
     with ExitStack() as stack:
         project = Project(tmp_path, target, stack)
-        job_id = project.enqueue("shop.fail", max_attempts=1)
+        job_id = project.enqueue("fail", max_attempts=1)
         worker = project.start("--burst", *options)
         assert worker.status() == 0
     for text in re.findall(r"^(\d\S+ \S+) [A-Z]+ ", worker.log, re.MULTILINE):
@@ -68,8 +68,9 @@ def test_a_time_of_death_splits_the_dead_jobs_at_that_job(command, store, clock,
 
 @on_sqlite
 def test_the_run_time_of_a_calendar_keeps_its_offset(command, store, clock, target, monkeypatch):
-    app = App(store)
+    app = App(target)
     app.task(name="report")(lambda: None).schedule("a", Daily("07:30", "Europe/Berlin"))
+    app.close()
     copies = {objects(command("schedules", "--json")[1])[0]["next_runs"][0]}
     copies.add(re.search(r"Sun \S+ \S+", seen(target, "/schedules").rows[1][1])[0])
     for width in range(100, 150):

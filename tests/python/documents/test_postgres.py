@@ -27,7 +27,7 @@ def read(name: str) -> str:
 def test_every_statement_runs(empty_pg_url: str) -> None:
     examples = [block for name in PAGES for block in blocks(read(name), "sql")]
     examples.remove("CREATE EXTENSION alkstore;\n")  # tested in postgres/test_extension.py
-    examples = [block for block in examples if "sqlite_sequence" not in block]
+    examples = [block for block in examples if not re.search("sqlite_sequence|-- SQLite", block)]
     assert sum(block.count(INSTALL) for block in examples) == 1
     # Roles are server-wide, so each run uses unique names.
     number = f"{os.getpid()}_{next(_numbers)}"

@@ -66,7 +66,7 @@ def test_every_block_does_what_it_shows() -> None:
 
 @pytest.mark.usefixtures("checkout")
 def test_the_backup_and_restore_examples_work() -> None:
-    assert {kind for kind, _ in BLOCK.findall(BACKUPS)} == {"console", "sql"}
+    assert {kind for kind, _ in BLOCK.findall(BACKUPS)} == {"console", "sql", "sh"}
     alkstore.install("app.db")
     for block in blocks(BACKUPS, "console"):
         run_console(block)

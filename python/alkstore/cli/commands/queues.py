@@ -8,7 +8,7 @@ from collections.abc import Iterable
 from contextlib import suppress
 from typing import Any
 
-from ...calls.arguments import split_tenant, tenant_prefix, whole_seconds_or_none
+from ...calls.arguments import queue_argument, split_tenant, tenant_prefix, whole_seconds_or_none
 from ...calls.reserved import NOTICE_TENANT
 from ...job import Limit
 from ...ops import bulk
@@ -32,6 +32,7 @@ from ..arguments import (
 )
 from ..errors import UsageError, expected_errors
 from ..output import Progress, format_listing
+from ..pause_all import add_all, change_all, selects_all
 from ..typos import is_interactive, warn_if_unknown_queue
 
 _NO_LIMIT: Row = dict.fromkeys(LIMIT_COLUMNS)
@@ -86,14 +87,17 @@ def _register_pause_resume(commands: Subparsers) -> None:
         ("pause", _pause, "stop workers from claiming jobs from a queue", pause_details),
         ("resume", _resume, "let workers claim jobs from a paused queue again", ""),
     ):
-        example = f"alkstore {name} emails"
-        command = add_command(commands, name, run, summary, [example], "operator", details)
-        add_queue(command)
-        add_json(command, "one object")
+        examples = [f"alkstore {name} emails", f"alkstore {name} --all"]
+        command = add_command(commands, name, run, summary, examples, "operator", details)
+        add_queue(command, required=False)
+        add_all(command, f"{name} every queue, tenant and outbox in the database; omit QUEUE")
+        add_json(command, "one object, or with --all one line per changed queue")
         add_url(command)
 
 
 def _pause(options: argparse.Namespace) -> Iterable[str]:
+    if selects_all(options, "queue"):
+        return _change_all_queues(options, "pause")
     with open_store(options) as store:
         changed = queue_or_outbox(store, options).pause()
     warn_if_unknown_queue(options, always=True)
@@ -101,11 +105,23 @@ def _pause(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _resume(options: argparse.Namespace) -> Iterable[str]:
+    if selects_all(options, "queue"):
+        return _change_all_queues(options, "resume")
     with open_store(options) as store:
         changed = queue_or_outbox(store, options).resume()
     if not changed:
         warn_if_unknown_queue(options, always=True)
     return [_format_result(options, False, "resumed {}" if changed else "{} was not paused")]
+
+
+def _change_all_queues(options: argparse.Namespace, verb: str) -> Iterable[str]:
+    if options.outbox:
+        raise UsageError("--all covers both queues and outboxes: omit --outbox, or name an outbox")
+    queues = change_all(options, verb, f"queues {verb}d")
+    if options.json:
+        return [json_line({"queue": queue, "paused": verb == "pause"}) for queue in queues]
+    named = (item for queue in queues for item in queue_argument(queue).items())
+    return [f"{verb}d {kind} {printable(name)}" for kind, name in named] or [f"no queues to {verb}"]
 
 
 def _format_result(options: argparse.Namespace, paused: bool, template: str) -> str:

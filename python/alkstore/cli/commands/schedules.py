@@ -35,6 +35,7 @@ from ..arguments import (
     add_command,
     add_json,
     add_payload_and_options,
+    add_positional,
     add_target,
     add_url,
     job_options,
@@ -43,6 +44,7 @@ from ..arguments import (
 )
 from ..errors import NotFoundError
 from ..output import format_listing
+from ..pause_all import add_all, change_all, selects_all
 from ..payloads import read_payload
 
 _NAME_HELP = "the name of the schedule, or of its periodic task"
@@ -144,13 +146,14 @@ def register(commands: Subparsers) -> None:
             f"{verb}-schedule",
             partial(_set_paused, verb == "pause"),
             summary,
-            [f"alkstore {verb}-schedule digest", f"alkstore {verb}-schedule shop.report"],
+            [f"alkstore {verb}-schedule {name}" for name in ("digest", "shop.report", "--all")],
             grant="scheduler",
             details="A pause survives restarts and deploys. Skipped runs are not made up; see "
             "trigger-schedule.",
         )
-        command.add_argument("name", metavar="NAME", help=_NAME_HELP)
-        add_json(command, "one object")
+        add_positional(command, "name", False, metavar="NAME", help=_NAME_HELP)
+        add_all(command, f"{verb} every schedule in the database; omit NAME")
+        add_json(command, "one object, or with --all one line per changed schedule")
         add_url(command)
 
     command = add_command(
@@ -209,6 +212,13 @@ def _find_schedule(options: argparse.Namespace) -> str:
 
 
 def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
+    verb = "pause" if paused else "resume"
+    if selects_all(options, "name"):
+        names = change_all(options, f"{verb}_schedule", f"schedules {verb}d")
+        if options.json:
+            return [json_line({"name": name, "paused": paused}) for name in names]
+        lines = [f"{verb}d schedule {printable(name)}" for name in names]
+        return lines or [f"no schedules to {verb}"]
     name = options.name
     with open_store(options) as store:
         change = store.pause_schedule if paused else store.resume_schedule
@@ -218,7 +228,7 @@ def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
     if options.json:
         return [json_line({"name": name, "paused": paused})]
     if changed:
-        return [f"{'paused' if paused else 'resumed'} schedule {printable(name)}"]
+        return [f"{verb}d schedule {printable(name)}"]
     return [f"schedule {printable(name)} was {'already' if paused else 'not'} paused"]
 
 
