@@ -16,6 +16,7 @@ from starlette.requests import Request
 from ..calls.arguments import at_least, integer, short_repr
 from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops import bulk
+from ..ops.claims import claims_of, end_claims
 from ..ops.connections import connect_views, open_existing_store
 from ..ops.error_groups import group_members
 from ..ops.formatting import format_iso
@@ -42,6 +43,7 @@ ACTIONS = {
     "pause": "queue",
     "resume": "queue",
     "limit": "queue",
+    "end-claims": "workers",
     "fire": "schedules",
     "trigger": "schedules",
     "trigger-run": "schedules",
@@ -109,6 +111,11 @@ def _batches(
     if action == "fire":
         with connect_views(target, schema) as views:
             yield from bulk.fire_schedules(store, views)
+        return
+    if action == "end-claims":
+        with connect_views(target, schema) as views:
+            claims = claims_of(views, params["worker"])
+        yield from end_claims(store, params["worker"], claims)
         return
     if action == "trigger":
         yield store.trigger_schedule(params["schedule"]) is not None

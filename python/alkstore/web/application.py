@@ -42,7 +42,7 @@ def app(
 
     By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
     discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
-    to limit tenants, and to run, pause and resume schedules.
+    to limit tenants, to end a dead worker's claims, and to run, pause and resume schedules.
 
     `payloads=False` hides progress, results and payloads, including task names and arguments, and
     refuses to search them. `links` maps labels to URLs that every page shows in its header,

@@ -20,6 +20,7 @@ from ..calls.batches import timed_out
 from ..errors import Busy, InvalidName, InvalidOption
 from ..ops.batch_waits import explain_waits
 from ..ops.cache import QueryCache
+from ..ops.claims import held_claims
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
 from ..ops.job_batches import describe_batch, find_batch, list_children
@@ -61,6 +62,7 @@ _FINDING_PAGES = {
     "paused schedule": "schedules",
     "schedule ahead": "schedules",
     "stuck worker": "workers",
+    "silent worker": "workers",
     "idle consumer": "streams",
 }
 
@@ -311,12 +313,25 @@ def _job_page(cache: CachedViews, params: QueryParams) -> Context:
     return context
 
 
+def _read_silent_workers(views: Views) -> list[Row]:
+    """Return the workers that hold claims, but have not checked in recently."""
+    claims = held_claims(views) if views.can_read("jobs") else {}
+    active = {row["worker_id"] for row in views.workers()[1]}
+    return [
+        {"worker_id": name, "claims": sum(held.values()), "queues": {*map(base_queue, held)}}
+        for name, held in claims.items()
+        if name not in active
+    ]
+
+
 def _workers_page(cache: CachedViews, params: QueryParams) -> Context:
     now, workers = cache(Views.workers)
     by_name: dict[str, list[Row]] = defaultdict(list)
     for row in workers:
         by_name[row["worker_id"]].append(row)
-    return {"now": now, "workers": by_name, "locks": cache(Views.locks)[1]}
+    # The claims take longer to read and so are cached for longer. A worker may have returned since.
+    silent = [row for row in cache(_read_silent_workers) if row["worker_id"] not in by_name]
+    return {"now": now, "workers": by_name, "silent": silent, "locks": cache(Views.locks)[1]}
 
 
 def schedules_position(params: Mapping[str, str]) -> dict[str, str]:

@@ -27,7 +27,7 @@ def local_zones(monkeypatch):
 
 @on_sqlite
 @pytest.mark.parametrize("options", [(), ("--processes", "1")], ids=["threads", "processes"])
-def test_a_time_from_the_log_selects_the_job_that_failed(command, target, tmp_path, options):
+def test_a_time_from_the_log_selects_the_jobs_that_died_since(command, target, tmp_path, options):
     started_at = datetime.now(UTC)
     with ExitStack() as stack:
         project = Project(tmp_path, target, stack)
@@ -36,8 +36,8 @@ def test_a_time_from_the_log_selects_the_job_that_failed(command, target, tmp_pa
         assert worker.status() == 0
     for text in re.findall(r"^(\d\S+ \S+) [A-Z]+ ", worker.log, re.MULTILINE):
         assert started_at <= past_time(text) <= datetime.now(UTC)
-    failed_at = re.search(r"^(\d\S+ \S+) ERROR ", worker.log, re.MULTILINE)[1]
-    for text in (failed_at, failed_at.partition(",")[0]):
+    logged_at = re.search(r"^(\d\S+ \S+) INFO ", worker.log, re.MULTILINE)[1]
+    for text in (logged_at, logged_at.partition(",")[0]):
         assert command("discard", "default", "--before", text, "--yes")[0] == 0
         [job] = objects(command("dead", "default", "--since", text, "--json")[1])
         assert job["job_id"] == job_id

@@ -52,6 +52,7 @@ STREAM_COMMANDS = [("trim", "s"), ("publish", "s", "1")]
 STAYING = [("run-schedules",), ("work", "q", "--exec", "true"), ("tail", "s"), ("web",)]
 STAYING += [("wait", "q", "1")]
 NEED_ALKSTORE = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, *STREAM_COMMANDS, *STAYING]
+NEED_ALKSTORE += [("end-claims", "w", "--yes")]
 ALL = [*NEED_ALKSTORE, ("install",)]
 
 

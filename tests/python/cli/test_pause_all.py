@@ -47,13 +47,15 @@ def test_every_known_queue_is_paused_even_if_it_is_empty(store, everything):
     assert all(queue.claim_one("w") for queue in queues)
 
 
-def test_outboxes_are_paused(store, everything):
-    outbox = store.outbox("mail")
-    outbox.enqueue(1)
+def test_outboxes_and_names_that_only_resemble_a_tenant_are_paused(store, everything):
+    queues = [store.outbox("mail"), store.outbox("sms/tenant=a"), store.queue("/tenant=a")]
+    for queue in queues:
+        queue.enqueue(1)
+    claims = [store._calls.claim(queue._queue, "w", 1) for queue in queues]
     everything("pause")
-    assert not outbox.pause()
+    assert not any(map(store._engine.execute, claims))
     everything("resume")
-    assert not outbox.resume()
+    assert all(map(store._engine.execute, claims))
 
 
 def test_every_schedule_skips_its_runs(store, clock, everything, monkeypatch):

@@ -123,6 +123,19 @@ def only_an_operator_controls_schedules():
             assert answer.get("location", "").endswith("took=1") == (status == 303)
 
 
+def only_an_operator_ends_claims():
+    from alkstore.django import store
+
+    store.queue("claimed").enqueue(1)
+    store.queue("claimed").claim_one("gone")
+    for codename, status in (("view_dashboard", 403), ("change_dashboard", 303)):
+        browser = login(f"claims_{codename}", codename)
+        assert ("end-claims?worker=gone" in browser.get("/jobs/workers").text) == (status == 303)
+        answer = browser.post("/jobs/end-claims?worker=gone", headers=SAME_ORIGIN)
+        assert answer.status_code == status
+        assert bool(store.queue("claimed").claim_one("next")) == (status == 303)
+
+
 def each_user_has_the_access_that_was_granted():
     assert access(login("root", is_superuser=True)) == FULL_ACCESS
     assert access(login("operator", "change_dashboard")) == FULL_ACCESS
@@ -229,6 +242,7 @@ if AUTH == "with auth":
         request_bodies_reach_the_dashboard,
         actions_work_under_asgi,
         only_an_operator_controls_schedules,
+        only_an_operator_ends_claims,
     ):
         print("case:", case.__name__, flush=True)
         case()

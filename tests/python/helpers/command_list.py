@@ -17,7 +17,7 @@ GRANTS = {
     ),
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
     **dict.fromkeys(("reschedule", "history", "dead-notice"), "operator"),
-    **dict.fromkeys(("purge-history", "erase-tenant"), "operator"),
+    **dict.fromkeys(("purge-history", "erase-tenant", "end-claims"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),
     **dict.fromkeys(("run-schedules", "schedule", "trigger-schedule", "unschedule"), "scheduler"),

@@ -8,7 +8,7 @@ Each module has a function `register(commands)` that declares its commands with 
 MODULES = {
     "installation": ("sql", "install", "move"),
     "work": ("work",),
-    "workers": ("worker", "workers"),
+    "workers": ("worker", "workers", "end-claims"),
     "status": ("doctor", "stats", "locks"),
     "tasks": ("tasks",),
     "web": ("web",),

@@ -29,7 +29,7 @@ def register(commands: Subparsers) -> None:
         "--write",
         action="store_true",
         help="enable actions: retry, discard or cancel jobs; sweep, pause or resume queues; "
-        "run, pause and resume schedules",
+        "end a dead worker's claims; run, pause and resume schedules",
     )
     command.add_argument(
         "--no-payloads", action="store_true", help="hide job payloads, progress and results"

@@ -1,4 +1,4 @@
-"""The `worker` command, which runs an application's tasks, and `workers`, which lists workers."""
+"""The commands that run a task worker, list the workers, and end a dead worker's claims."""
 
 from __future__ import annotations
 
@@ -13,8 +13,10 @@ from operator import attrgetter
 from types import FunctionType, ModuleType
 from typing import TYPE_CHECKING, TypeGuard
 
+from ...calls.arguments import name_text
 from ...errors import AlkstoreError, InvalidOption
-from ...ops.formatting import Column, relative_time, truncate_middle
+from ...ops.claims import claims_of, end_claims
+from ...ops.formatting import Column, json_line, printable, relative_time, truncate_middle
 from ...runner.options import add_options, read_options
 from ...target import Target, display_name, is_postgres, path, url
 from ..arguments import (
@@ -23,11 +25,12 @@ from ..arguments import (
     add_command,
     add_json,
     add_url,
+    open_store,
     open_views,
     queue_as_arguments,
 )
 from ..errors import WORKER_COMMANDS, UsageError
-from ..output import format_listing
+from ..output import Progress, confirm, format_listing
 
 if TYPE_CHECKING:
     from ...runner.application import Application
@@ -43,6 +46,7 @@ _WORKER_COLUMNS = (
 def register(commands: Subparsers) -> None:
     _register_worker(commands)
     _register_workers(commands)
+    _register_end_claims(commands)
 
 
 def _register_worker(commands: Subparsers) -> None:
@@ -127,6 +131,58 @@ def _workers(options: argparse.Namespace) -> Iterable[str]:
             *(str(worker["handlers"]), str(worker["busy"])),
         ],
     )
+
+
+def _register_end_claims(commands: Subparsers) -> None:
+    command = add_command(
+        commands,
+        "end-claims",
+        _end_claims,
+        "end a dead worker's claims, so that its jobs restart now",
+        ["alkstore end-claims shop-1:4011"],
+        grant="operator",
+        details="It applies to all queues, and the attempts count toward max_attempts. It does "
+        "not stop the worker: if the worker is still alive, its jobs will run twice.",
+    )
+    command.add_argument("worker_id", metavar="WORKER", help="the worker's ID, as doctor shows it")
+    command.add_argument("--yes", action="store_true", help="do not ask for confirmation")
+    add_json(command, "one object")
+    add_url(command)
+
+
+def _end_claims(options: argparse.Namespace) -> Iterable[str]:
+    worker_id = name_text("worker_id", options.worker_id)
+    if not worker_id:
+        raise UsageError("WORKER is empty: pass the worker's ID, as `alkstore doctor` shows it")
+    with open_store(options) as store:
+        with open_views(options) as views:
+            claims = claims_of(views, worker_id)
+            now, workers = views.workers()
+        count = sum(claims.values())
+        if count and not options.yes:
+            seen = [row["seen_at"] for row in workers if row["worker_id"] == worker_id]
+            check_in = f" (last seen {relative_time(max(seen), now)})" if seen else ""
+            confirm(
+                f"If worker {worker_id}{check_in} is still alive, its jobs will run twice. "
+                f"End its {count} {'claim' if count == 1 else 'claims'}?",
+                "no claims were ended",
+            )
+        with Progress("claims ended", count) as progress:
+            for ended in end_claims(store, worker_id, claims):
+                progress.add(ended)
+    if not count:
+        progress.report(
+            f"warning: worker {printable(worker_id)} holds no claims; "
+            "check the ID with `alkstore doctor`"
+        )
+    elif progress.done < count:
+        progress.report(
+            f"claims skipped: {count - progress.done}; they have ended meanwhile, or an open "
+            "transaction has locked their jobs"
+        )
+    if options.json:
+        return [json_line({"worker_id": worker_id, "ended": progress.done})]
+    return [f"claims ended: {progress.done}"]
 
 
 class AppLoader:

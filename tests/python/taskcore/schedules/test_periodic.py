@@ -331,7 +331,9 @@ def test_the_list_of_schedules_shows_the_expression_the_zone_and_the_next_runs(
     monkeypatch.setenv("COLUMNS", "200")
     shop.start(task(Cron("30 7 * * mon-fri", ZoneInfo("Europe/Berlin"), catch_up="latest")))
     assert "shop:report  30 7 * * mon-fri Europe/Berlin  q " in command("schedules")[1]
-    assert ", ".join(f"2001-09-{day} 07:30+02:00" for day in (10, 11, 12)) in command("schedules")[1]
+    assert (
+        ", ".join(f"2001-09-{day} 07:30+02:00" for day in (10, 11, 12)) in command("schedules")[1]
+    )
     row = json.loads(command("schedules", "--json")[1])
     assert {key: row[key] for key in ("task", "expression", "zone", "catch_up", "next_runs")} == {
         "task": "report",
