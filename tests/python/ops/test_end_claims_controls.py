@@ -43,7 +43,9 @@ def test_the_command_asks_and_ends_only_that_workers_claims(command, clock, rest
 def test_the_command_includes_outboxes(command, store):
     store.outbox("mail").enqueue(1)
     assert store._engine.execute(store._calls.claim("__alkstore_outbox_mail", "w", 1))
-    assert objects(command("end-claims", "w", "--yes", "--json")[1]) == [{"worker_id": "w", "ended": 1}]
+    assert objects(command("end-claims", "w", "--yes", "--json")[1]) == [
+        {"worker_id": "w", "ended": 1}
+    ]
 
 
 def test_an_operator_may_end_claims_but_a_viewer_may_not(capsys, roles):

@@ -65,9 +65,12 @@ def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     assert "2001-09-13 01:00 Completed: 120, Failed: 10 (so far)" in page.text
     assert seen(target, "/tasks?sort=failures").rows[1][0] == "email"
     text = seen(target, "/task?queue=q&task=resize&span=week").text
-    assert "Sep 13 00:00 p50: 320ms, p95: 320ms (so far) Sep 11 00:00 p50: 80ms, p95: 80ms" in text
+    assert (
+        "2001-09-13 00:00 p50: 320ms, p95: 320ms (so far) 2001-09-11 00:00 p50: 80ms, p95: 80ms"
+        in text
+    )
     text = seen(target, "/queue?queue=q&span=hour").text
-    assert "Sep 13 01:45 Most ready jobs: 7" in text
+    assert "2001-09-13 01:45 Most ready jobs: 7" in text
     assert "Waiting time p95 peak 16ms, latest 16ms" in text
 
 
