@@ -35,6 +35,7 @@ from ..arguments import (
     add_command,
     add_json,
     add_payload_and_options,
+    add_positional,
     add_target,
     add_url,
     job_options,
@@ -43,6 +44,7 @@ from ..arguments import (
 )
 from ..errors import NotFoundError
 from ..output import format_listing
+from ..pause_all import add_all, change_all, selects_all
 from ..payloads import read_payload
 
 _NAME_HELP = "the name of the schedule, or of its periodic task"
@@ -144,13 +146,14 @@ def register(commands: Subparsers) -> None:
             f"{verb}-schedule",
             partial(_set_paused, verb == "pause"),
             summary,
-            [f"alkstore {verb}-schedule digest", f"alkstore {verb}-schedule shop.report"],
+            [f"alkstore {verb}-schedule {name}" for name in ("digest", "shop.report", "--all")],
             grant="scheduler",
             details="A pause survives restarts and deploys. Skipped runs are not made up; see "
             "trigger-schedule.",
         )
-        command.add_argument("name", metavar="NAME", help=_NAME_HELP)
-        add_json(command, "one object")
+        add_positional(command, "name", False, metavar="NAME", help=_NAME_HELP)
+        add_all(command, f"{verb} every schedule in the database; omit NAME")
+        add_json(command, "one object, or with --all one line per changed schedule")
         add_url(command)
 
     command = add_command(
@@ -209,6 +212,13 @@ def _find_schedule(options: argparse.Namespace) -> str:
 
 
 def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
+    verb = "pause" if paused else "resume"
+    if selects_all(options, "name"):
+        names = change_all(options, f"{verb}_schedule", f"schedules {verb}d")
+        if options.json:
+            return [json_line({"name": name, "paused": paused}) for name in names]
+        lines = [f"{verb}d schedule {printable(name)}" for name in names]
+        return lines or [f"no schedules to {verb}"]
     name = options.name
     with open_store(options) as store:
         change = store.pause_schedule if paused else store.resume_schedule
@@ -218,7 +228,7 @@ def _set_paused(paused: bool, options: argparse.Namespace) -> Iterable[str]:
     if options.json:
         return [json_line({"name": name, "paused": paused})]
     if changed:
-        return [f"{'paused' if paused else 'resumed'} schedule {printable(name)}"]
+        return [f"{verb}d schedule {printable(name)}"]
     return [f"schedule {printable(name)} was {'already' if paused else 'not'} paused"]
 
 
@@ -246,7 +256,8 @@ def _schedules(options: argparse.Namespace) -> Iterable[str]:
     columns = (
         *map(Column, ("NAME", "SPEC", "QUEUE", "NEXT", "LAST")),
         *([Column("SKIPPED")] if has_skips else []),
-        *(Column(title, truncate=truncate) for title in ("RUNS", "ERROR", "PAYLOAD")),
+        Column("RUNS", truncate=_truncate_runs),
+        *(Column(title, truncate=truncate) for title in ("ERROR", "PAYLOAD")),
     )
 
     def cells(row: Row) -> list[str]:
@@ -274,10 +285,20 @@ def _format_skips(row: Row) -> str:
 
 def _format_runs(runs: list[datetime]) -> str:
     """Format local times briefly: a date is not repeated, and seconds appear only if needed."""
-    clock = "%H:%M:%S" if any(run.second for run in runs) else "%H:%M"
+    precision = "seconds" if any(run.second for run in runs) else "minutes"
+
+    def clock(run: datetime) -> str:
+        text = run.isoformat(timespec=precision).partition("T")[2]
+        return text.removesuffix("+00:00") if run.tzinfo is UTC else text
+
     days = groupby(runs, datetime.date)
-    text = ", ".join(f"{day} {' '.join(f'{run:{clock}}' for run in group)}" for day, group in days)
+    text = ", ".join(f"{day} {' '.join(map(clock, group))}" for day, group in days)
     return f"{text} UTC" if runs and runs[0].tzinfo is UTC else text
+
+
+def _truncate_runs(text: str, width: int) -> str:
+    """Truncate between words, because a time that has lost its offset would be read as UTC."""
+    return text if len(text) <= width else f"{text[: width - 1].rpartition(' ')[0]} …"
 
 
 def _run_schedules(options: argparse.Namespace) -> Iterable[str]:
