@@ -109,6 +109,7 @@ SET LOCAL client_min_messages = warning;
 \ir queue/fail.sql
 \ir queue/heartbeat.sql
 \ir queue/settle_batch.sql
+\ir queue/decline.sql
 \ir queue/cancel.sql
 \ir batches/cancel_batch.sql
 \ir batches/child_results.sql
@@ -185,6 +186,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/task_stats.sql
 \ir ops/held_queues.sql
 \ir ops/doctor/server.sql
+\ir ops/doctor/declined.sql
 \ir ops/doctor/rights.sql
 \ir ops/doctor/sequences.sql
 \ir ops/doctor/waits.sql

@@ -91,6 +91,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/queue/fail.sql
 .read sql/sqlite/queue/heartbeat.sql
 .read sql/sqlite/queue/settle_batch.sql
+.read sql/sqlite/queue/decline.sql
 .read sql/sqlite/queue/cancel.sql
 .read sql/sqlite/batches/cancel_batch.sql
 .read sql/sqlite/batches/child_results.sql
@@ -164,6 +165,7 @@ SAVEPOINT alkstore_install;
 .read sql/sqlite/ops/doctor/job_groups.sql
 .read sql/sqlite/ops/doctor/live_jobs.sql
 .read sql/sqlite/ops/doctor/dead_jobs.sql
+.read sql/sqlite/ops/doctor/declined.sql
 .read sql/sqlite/ops/doctor/history.sql
 .read sql/sqlite/ops/doctor/batches.sql
 .read sql/sqlite/ops/doctor/clients.sql

@@ -78,7 +78,8 @@ def call_task(
         value = function(*args, **result.kwargs)
     except TypeError as error:
         is_refused = _refused_arguments(task.func, args, result.kwargs, error)
-        if is_refused and (snooze := wait_for_deploy(job, str(error))):
+        name = job.payload[TASK_KEY]
+        if is_refused and (snooze := wait_for_deploy(job, f"task {name!r}: {error}")):
             raise snooze from None
         raise
     overwrite(result, _return_value=value)

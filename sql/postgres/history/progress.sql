@@ -6,13 +6,13 @@
 --
 -- `tracked` sends ack and cancel to their slow paths (children.sql), which keep or delete the row. Other jobs pay nothing.
 
--- One row for each job that has set progress or a result. With history, the row is kept after an ack or cancel. A job that is
--- cancelled without a valid claim gets one too, because no attempt records how it ended.
+-- One row for each job that has set progress or a result, or was declined. With history, the row is kept after an ack or cancel.
+-- A job that is cancelled without a valid claim gets one too, because no attempt records how it ended.
 CREATE TABLE IF NOT EXISTS alkstore._status (
   job_id       bigint PRIMARY KEY,
   created_at   timestamptz NOT NULL,
   queue        text COLLATE "C" NOT NULL,
-  attempt      bigint,  -- the attempt that set the result; in a kept row, the last attempt
+  attempt      bigint,  -- the attempt that set the result, or a declined one, negated (queue/decline.sql); in a kept row, the last attempt
   state        text COLLATE "C",  -- succeeded or cancelled; this and the next five are NULL until the row is kept
   run_at       timestamptz,
   started_at   timestamptz,

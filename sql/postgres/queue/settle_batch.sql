@@ -1,6 +1,6 @@
--- settle_batch acks, retries, fails, releases or extends many claims of one queue, and skips those for which it would have to wait.
+-- settle_batch acks, retries, fails, releases, declines or extends many claims of one queue, and skips those for which it would have to wait.
 --
--- Changes: the tables that ack, retry, fail, release and heartbeat change.
+-- Changes: the tables that ack, retry, fail, release and heartbeat change, and those of decline.sql.
 -- Locks: the jobs' rows in _job. For each job that ends and has a serial_key, also its row in _keyed_job and the next job of that
 --   key, and for a child the locks of _lock_tracked (children.sql).
 --   All are taken with SKIP LOCKED before anything changes, so the calls that then do the work never wait.
@@ -250,18 +250,18 @@ BEGIN
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       WHERE u.position IN (SELECT unnest(others))
     LOOP
-      IF item.outcome <> ALL ('{ack,retry,fail,release,heartbeat}') THEN
-        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release or heartbeat'
+      IF item.outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
+        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
           USING ERRCODE = 'AK003', HINT = format('The value is %L.', item.outcome);
-      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail') THEN
-        RAISE EXCEPTION 'invalid_option: an error applies only to retry and fail'
+      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail', 'decline') THEN
+        RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
           USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release') THEN
-        RAISE EXCEPTION 'invalid_option: a delay applies only to retry and release'
+      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release', 'decline') THEN
+        RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
           USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
       END IF;
       -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
-      valid_at := CASE item.outcome WHEN 'release' THEN '-infinity' ELSE moment END;
+      valid_at := CASE WHEN item.outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
       SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
       WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
       FOR NO KEY UPDATE SKIP LOCKED;
@@ -269,6 +269,8 @@ BEGIN
         PERFORM FROM alkstore._job j
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
+      ELSIF item.outcome = 'decline' THEN
+        results[item.position] := alkstore._decline(queue, item.job_id, item.attempt, item.error, item.delay_s);
       ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
         THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
       THEN
@@ -294,8 +296,9 @@ locked, so one such job delays no other.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
 - `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
   whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
-- `errors`: the `error` of each `retry` and `fail`, and NULL for other outcomes.
-- `delays_s`: the `delay_s` of each `retry` and `release`, and NULL for other outcomes.
+  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `doctor`.
+- `errors`: the `error` of each `retry`, `fail` and `decline`, and NULL for other outcomes.
+- `delays_s`: the `delay_s` of each `retry`, `release` and `decline`, and NULL for other outcomes.
 
 Returns one `settled_job` row for each claim, in the order given.
 

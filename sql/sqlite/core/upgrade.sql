@@ -90,6 +90,7 @@ DROP VIEW IF EXISTS main.__alkstore_discard;
 DROP VIEW IF EXISTS main.__alkstore_doctor_batches;
 DROP VIEW IF EXISTS main.__alkstore_doctor_clients;
 DROP VIEW IF EXISTS main.__alkstore_doctor_dead_jobs;
+DROP VIEW IF EXISTS main.__alkstore_doctor_declined;
 DROP VIEW IF EXISTS main.__alkstore_doctor_history;
 DROP VIEW IF EXISTS main.__alkstore_doctor_job_groups;
 DROP VIEW IF EXISTS main.__alkstore_doctor_live_jobs;

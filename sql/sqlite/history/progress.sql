@@ -19,7 +19,7 @@
 -- One row for each job that has set progress or a result, or that was cancelled without a valid claim while its queue recorded
 -- history. The columns from `state` to `prune_at` are filled in when the job ends and the row is kept.
 --
---   result_attempt  The attempt that staged `result` and `result_error`.
+--   result_attempt  The attempt that staged `result` and `result_error`. A decline stores its attempt here, negated (decline.sql).
 --   state           NULL while the job is live or dead, and then succeeded or cancelled.
 --   parent_id       The parent of an acked child that has a result or a result_error.
 CREATE TABLE IF NOT EXISTS __alkstore_status (

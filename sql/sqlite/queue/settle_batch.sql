@@ -3,8 +3,9 @@
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 -- - `outcome`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
 --   whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
--- - `error`: the message of a `retry` or `fail`.
--- - `delay_s`: the delay of a `retry` or `release`.
+--   `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `alkstore_doctor`.
+-- - `error`: the message of a `retry`, `fail` or `decline`.
+-- - `delay_s`: the delay of a `retry`, `release` or `decline`.
 --
 -- With `RETURNING`, the statement returns a row for each outcome that was accepted. The other claims are no longer valid.
 --
@@ -14,7 +15,7 @@
 --   INSERT INTO alkstore_settle_batch(queue, job_id, attempt, outcome, error)
 --   VALUES ('emails', 1, 1, 'ack', NULL), ('emails', 2, 1, 'retry', 'timeout') RETURNING job_id, attempt;
 
--- Changes: the tables that ack, retry, fail, release and heartbeat change.
+-- Changes: the tables that ack, retry, fail, release and heartbeat change, and those of decline.sql.
 --
 -- The view's own triggers check the claim, because RAISE(IGNORE) in a nested call would not remove the row from RETURNING.
 CREATE VIEW IF NOT EXISTS alkstore_settle_batch(queue, job_id, attempt, outcome, error, delay_s) AS
@@ -41,7 +42,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
-      AND (NEW.outcome = 'release' OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
+      AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
   INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
 END;
@@ -51,12 +52,12 @@ CREATE VIEW IF NOT EXISTS __alkstore_check_outcome(outcome, error, delay_s) AS S
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_outcome_call INSTEAD OF INSERT ON __alkstore_check_outcome
 BEGIN
   SELECT CASE
-    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'heartbeat') THEN
-      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release or heartbeat')
-    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail') THEN
-      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry and fail')
-    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release') THEN
-      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry and release')
+    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'decline', 'heartbeat') THEN
+      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat')
+    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry, fail and decline')
+    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry, release and decline')
   END;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
 END;

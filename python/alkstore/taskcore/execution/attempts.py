@@ -9,17 +9,18 @@ from typing import Any
 from ...calls.arguments import short_repr
 from ...calls.reserved import ARGS_KEY, KWARGS_KEY, METADATA_KEY, TASK_KEY
 from ...errors import InvalidPayload
-from ...job import JobHandle, Retry, Snooze
+from ...job import Decline, JobHandle, Retry, Snooze
 
 log = logging.getLogger("alkstore.tasks")
 
 _current_job: ContextVar[JobHandle[Any]] = ContextVar("alkstore.tasks.current_job")
 
-# A job that another version of the application may accept is released until it is this old. The
+# A job that another version of the application may accept is declined until it is this old. The
 # delay grows with its age, so that workers do not spin on the jobs of a version that has gone.
 _DEPLOY_S = 3600
 _MIN_RELEASES = 10  # for a job that is already older at its first claim, as after a delay
 _MIN_DEPLOY_DELAY_S, _MAX_DEPLOY_DELAY_S = 5, 60
+_MAX_CROWDED_DELAY_S = 600
 # After that, attempts count. The default backoff would use them up in 15 seconds,
 # so an unknown task waits longer, and longest before its last attempt.
 _UNKNOWN_TASK_DELAY_S = 60
@@ -86,11 +87,20 @@ def missing_handler(job: JobHandle[Any], reason: str) -> Snooze | Retry:
 
 
 def wait_for_deploy(job: JobHandle[Any], reason: str) -> Snooze | None:
-    """Return the exception that leaves a job to another version, or None if it must fail now."""
+    """Return the exception that leaves a job to another version, or None if it must fail now.
+
+    `reason` appears in the job's status and in `doctor`. It names the task, and quotes no argument.
+    """
     age_s = abs(int((job.claimed_at - job.created_at).total_seconds()))  # the clock may go back
     has_waited = age_s >= _DEPLOY_S and job.attempt - job.counted_attempt >= _MIN_RELEASES
     if has_waited or job._is_in_test:
         return None
     message = "job %d in queue %r: %s; it waits for another version of the application"
     log.warning(message, job.id, job.queue, reason)
-    return Snooze(min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S))
+    delay_s = min(max(age_s // 4, _MIN_DEPLOY_DELAY_S), _MAX_DEPLOY_DELAY_S)
+    if delay_s == _MAX_DEPLOY_DELAY_S and job.attempt > job.counted_attempt:
+        # If declining all such jobs takes longer than their delay, they are claimed late. Without a
+        # longer delay, jobs of a lower priority would never run, and a burst worker would not exit.
+        late_s = max(int((job.claimed_at - job.run_at).total_seconds()), 0)
+        delay_s = min(delay_s + 2 * late_s, _MAX_CROWDED_DELAY_S)
+    return Decline(delay_s, reason)
