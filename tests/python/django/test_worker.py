@@ -71,6 +71,18 @@ def blog(tmp_path, monkeypatch):
         yield queue
 
 
+def test_a_job_that_cannot_run_has_a_reason_and_uses_no_rate(blog):
+    blog.set_limit(rate=1, per_s=3)
+    payloads = [{"task": "blog.tasks.added"}, {"task": "blog.tasks.greet", "args": ["secret"]}]
+    job_ids = blog.enqueue_batch(payloads * 3, priority=1)
+    assert "hello" in output([*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT])
+    unknown, refused = (blog.get_status(job_id).error for job_id in job_ids[:2])
+    assert unknown.startswith("unknown task 'blog.tasks.added': ")
+    assert (
+        refused == "task 'blog.tasks.greet': greet() takes 0 positional arguments but 1 was given"
+    )
+
+
 def test_reload_and_processes_keep_the_settings_option(blog):
     command = [*DJANGO_ADMIN, "alkstore_worker", "--reload", "--processes=1", *PROJECT]
     with running(command) as worker:

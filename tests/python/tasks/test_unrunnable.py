@@ -6,12 +6,13 @@ from contextlib import closing
 
 import pytest
 
+from alkstore import RawJson, StopToken
 from alkstore.tasks import App
 from tests.python.helpers.clock import Clock, after
 
 UNKNOWN = {"task": "added", "args": ["secret"]}
 REFUSED = {"task": "send", "kwargs": {"to": 1, "language": "secret"}}
-NOTICE = {"queue": "sms", "job_id": 9, "last_error": "secret", "died_at": 0}
+NOTICE = RawJson('{"queue":"sms","job_id":9,"last_error":"secret","died_at":0}')
 REASONS = [
     "unknown task 'added': the worker's app has no task with this name",
     "invalid_payload: invalid arguments for task 'send': "
@@ -19,6 +20,7 @@ REASONS = [
     "job 9 in queue 'sms' is dead, but the worker has no on_dead hook: declare one, or stop the "
     "notices with on_dead(None)",
 ]
+AHEAD_S = 3 * 10**9
 IN_CHILD = """
 import sys
 from alkstore.tasks import App
@@ -39,13 +41,21 @@ def send(to: int): ...
 async def send_async(to: int): ...
 
 
+@pytest.fixture
+def clock(installed_target):
+    """A frozen clock in the future, because a burst worker compares due times with the real one."""
+    clock = Clock(installed_target)
+    clock.advance(AHEAD_S)
+    return clock
+
+
 def output(target, *arguments):
     command = [sys.executable, "-m", "alkstore", *arguments, "--url", target, "--json"]
     return subprocess.run(command, capture_output=True, text=True).stdout
 
 
 @pytest.mark.parametrize("function", [send, send_async, None], ids=["thread", "async", "child"])
-def test_the_status_has_the_reason(engine_app, installed_target, tmp_path, function):
+def test_the_status_has_the_reason(engine_app, installed_target, clock, tmp_path, function):
     queue = engine_app.store.queue("default")
     job_ids = queue.enqueue_batch([UNKNOWN, REFUSED, NOTICE], max_attempts=1)
     if function:
@@ -58,8 +68,9 @@ def test_the_status_has_the_reason(engine_app, installed_target, tmp_path, funct
     assert [(each.state, each.error) for each in statuses] == [("waiting", r) for r in REASONS]
 
 
-def test_doctor_names_a_task_until_it_has_run_or_is_erased(engine_app, installed_target):
-    clock, queue = Clock(installed_target), engine_app.store.queue("default")
+@pytest.mark.slow
+def test_doctor_names_a_task_until_it_has_run_or_is_erased(engine_app, installed_target, clock):
+    queue = engine_app.store.queue("default")
     engine_app.task(send, name="send")
     job_id = queue.enqueue(UNKNOWN)
     queue.tenant("acme").enqueue(REFUSED)
@@ -77,25 +88,30 @@ def test_doctor_names_a_task_until_it_has_run_or_is_erased(engine_app, installed
 
 
 @pytest.mark.parametrize("scope", [None, "per_tenant", "shared"])
-def test_a_valid_job_gets_the_only_allowance(engine_app, installed_target, scope):
-    Clock(installed_target)
+def test_a_valid_job_gets_the_only_allowance(engine_app, clock, scope):
     engine_app.limit("default", rate=1, per_s=3600, **({scope: True} if scope else {}))
-    sent = []
-    engine_app.task(lambda to: sent.append(to), name="send")
+    sent, stop = [], StopToken()
+
+    @engine_app.task(name="send")
+    def record(to: int):
+        sent.append(to)
+        if scope == "shared":  # a burst worker would wait for this limit's next allowance
+            stop.set()
+
     queue = engine_app.store.queue("default")
     queue = queue.tenant("acme") if scope else queue
     queue.enqueue_batch([UNKNOWN, REFUSED] * 20, priority=1)
     queue.enqueue({"task": "send", "args": [7]})
-    engine_app.worker(burst=True, concurrency=4).run()
+    engine_app.worker(burst=True, concurrency=4, stop=stop).run()
     queue.enqueue({"task": "send", "args": [8]})
     assert (sent, queue.claim_one("test")) == ([7], None)
 
 
-def test_a_job_that_is_claimed_late_again_waits_longer(engine_app, installed_target):
-    clock, queue = Clock(installed_target), engine_app.store.queue("default")
+def test_a_job_that_is_claimed_late_again_waits_longer(engine_app, clock):
+    queue = engine_app.store.queue("default")
     engine_app.task(send)
     job_id = queue.enqueue(UNKNOWN)
     for wait_s, run_at in [(300, 360), (80, 480), (1000, 1980)]:
         clock.advance(wait_s)
         engine_app.worker(burst=True, scheduler=False).run()
-        assert queue.get_job(job_id).run_at == after(run_at)
+        assert queue.get_job(job_id).run_at == after(AHEAD_S + run_at)
