@@ -148,7 +148,7 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT job_id, condition, released FROM alkstore.jobs ORDER BY job_id $$,
   '1|lapsed|0', '2|lapsed|0', '3|lapsed|0', '4|ready|1', '5|lapsed|0');
-SELECT pg_temp.verdict('[settle-batch] only a release is accepted for a lapsed claim');
+SELECT pg_temp.verdict('[settle-batch] a release is accepted for a lapsed claim, unlike an ack, retry, fail or heartbeat');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', max_attempts => 1);

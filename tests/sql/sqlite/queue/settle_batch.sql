@@ -178,7 +178,7 @@ RETURNING job_id, attempt;
 --> 4|1
 --> 5|1
 
--- [settle-batch] only a release is accepted for a lapsed claim
+-- [settle-batch] a release is accepted for a lapsed claim, unlike an ack, retry, fail or heartbeat
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1'), ('q', '1'), ('q', '1'), ('q', '1');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 UPDATE test_clock SET now = now + 301;
