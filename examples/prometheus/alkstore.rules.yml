@@ -49,6 +49,27 @@ groups:
           summary: Queue {{ $labels.queue }} has {{ $value }} new dead jobs.
           description: Run alkstore doctor to see the most common error.
 
+      # The finding ends when the leases expire, by default within five minutes, so keep `for` short.
+      - alert: AlkstoreSilentWorker
+        expr: alkstore_findings{finding="silent worker"} > 0
+        for: 1m
+        labels:
+          severity: warning
+        annotations:
+          summary: A worker holds jobs, but has stopped checking in.
+          description: Run alkstore doctor for its ID. If it is dead, run alkstore end-claims WORKER.
+
+      # Such jobs are normal during a rolling deploy. The finding omits a job while a worker tries it
+      # again, so the range keeps one such scrape from restarting the ten minutes.
+      - alert: AlkstoreUnrunnableJobs
+        expr: max_over_time(alkstore_findings{finding="unrunnable jobs"}[150s]) > 0
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: Workers lack the task of some jobs, or reject their arguments.
+          description: Run alkstore doctor for the tasks. Deploy a worker that can run them, or cancel the jobs.
+
       - alert: AlkstoreCriticalFinding
         expr: alkstore_findings{severity="critical"} > 0
         for: 2m

@@ -27,6 +27,9 @@ AS $$ SELECT ARRAY(SELECT coalesce(u.a, 0) + coalesce(u.b, 0) FROM unnest(a, b) 
 -- Merges the per-worker rows of finished minutes into one row per minute and queue, and rows older than a day into one row per
 -- queue. Rows are deleted and added to their totals in one statement, so the overall sums never change. The first caller in each
 -- minute does the work, and concurrent callers return without waiting.
+--
+-- One row from the last minute of a worker that has not checked out stays for a day, for doctor's `silent worker`. Keeping it only
+-- while the worker has claims would take a scan of the jobs.
 CREATE OR REPLACE FUNCTION alkstore._sum_up_activity(moment timestamptz) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -49,7 +52,10 @@ BEGIN
   PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
     SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
-    WHERE (a.worker_id > '' AND a.minute <= last_over)
+    WHERE (a.worker_id > '' AND a.minute <= last_over AND (
+        a.seen_at IS NULL OR a.minute < day_ago OR EXISTS (
+          SELECT FROM alkstore._activity l
+          WHERE l.worker_id = a.worker_id AND (l.minute, l.queue) > (a.minute, a.queue) AND (l.minute > a.minute OR l.seen_at IS NOT NULL))))
       OR (a.worker_id = '' AND a.minute > 'epoch' AND a.minute < day_ago)
     FOR UPDATE SKIP LOCKED
   ), gone AS (

@@ -11,8 +11,11 @@ DECLARE
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   -- Clear every row in the 30-second window of the workers view. If the previous minute's row were left, the view would show it.
+  -- Earlier check-ins of the same minutes are cleared too, or doctor would take the worker for a silent one.
   UPDATE alkstore._activity a SET seen_at = NULL, handlers = NULL, busy = NULL
-  WHERE a.worker_id = check_out.worker_id AND a.seen_at BETWEEN moment - interval '30 seconds' AND moment;
+  WHERE a.worker_id = check_out.worker_id AND a.seen_at BETWEEN date_trunc('minute', moment - interval '30 seconds') AND moment
+    AND EXISTS (
+      SELECT FROM alkstore._activity l WHERE l.worker_id = check_out.worker_id AND l.seen_at BETWEEN moment - interval '30 seconds' AND moment);
   RETURN FOUND;
 END $$;
 COMMENT ON FUNCTION alkstore.check_out(text) IS

@@ -53,6 +53,9 @@ END;
 -- Merges old activity into minute 0, and deletes workers that were last seen more than 60 seconds ago. Their rows are needed
 -- for that long, so that a worker is counted only once in each minute's `workers`. Finding them takes a scan of the table, so
 -- only the first check-in of each minute does it. That check-in also merges old task statistics and deletes old backlog samples.
+--
+-- The newest row of a worker that has not checked out stays for a day, for doctor's `silent worker`. Keeping it only while the
+-- worker has claims would take a scan of the jobs. iif() replaces NOT IN, which scans the whole list for each missing row value.
 CREATE VIEW IF NOT EXISTS __alkstore_prune_check_ins(now) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_prune_check_ins_call INSTEAD OF INSERT ON __alkstore_prune_check_ins
@@ -63,7 +66,9 @@ BEGIN
   SELECT 0, queue, 0, done, retried, failed, waited, took FROM __alkstore_past_activity;
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
   DELETE FROM __alkstore_worker
-  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60
+    AND iif((worker_id, queue, seen_at) IN (
+      SELECT worker_id, queue, max(seen_at) FROM __alkstore_worker WHERE handlers >= 0 AND seen_at >= NEW.now - 86400 GROUP BY 1), 0, 1);
   INSERT INTO __alkstore_merge_tasks(now, n)
   SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
   INSERT INTO __alkstore_delete_sample(queue, sampled_at)

@@ -6,6 +6,7 @@ import subprocess
 
 from alkstore import Store
 from alkstore.cli.main import parser
+from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.doctor import behind
@@ -15,7 +16,7 @@ from tests.python.helpers.workers import count, execute
 
 NAMES = [
     "high priority", "Grüße", "it's", "-x", "--outbox", "$(x)", "two\nlines\n", "-\t",
-    "back\\slash", "~", "100%s", "%quoted %command", "$revive$", "a';  -- b:  c",
+    "back\\slash", "~", "100%s", "%quoted %command", "$revive$", "$claims$", "a';  -- b:  c",
 ]  # fmt: skip
 
 
@@ -114,6 +115,26 @@ def test_statements_work_for_any_name(
             if commented := behind(remedy.replace(";  -- b", "", 1)):
                 execute(store, commented)
         assert findings(command, finding) == {}
+
+
+def test_the_claims_of_a_silent_worker_are_ended_for_any_name(
+    command: Command, clock: Clock, store: Store, engine: str
+) -> None:
+    """[doctor]"""
+    clock.hide()
+    for name in NAMES:
+        check_in(store, name, name, 2)
+        for queue in (store.queue(name), store.queue("q/tenant=a")):
+            queue.enqueue(1)
+            assert queue.claim_one(name)
+    clock.advance(46)
+    remedies = findings(command, "silent worker")
+    assert set(remedies) == set(NAMES)
+    for ended, remedy in enumerate(remedies.values()):
+        execute(store, remedy)
+        assert count(store, engine, "condition = 'lapsed'") == 2 * ended
+        execute(store, behind(remedy.replace(";  -- b", "", 1)))
+    assert findings(command, "silent worker") == {}
 
 
 def test_a_limit_is_raised_for_any_name(

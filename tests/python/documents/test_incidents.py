@@ -66,6 +66,17 @@ def test_a_flood_is_limited_and_cancelled(drill):
     assert drill.run("One tenant") == ["other|send|1"]
 
 
+def test_the_claims_of_a_dead_worker_are_ended(drill):
+    drill.set_clock("1 minute")
+    job_id = drill.enqueue(ACME)
+    drill.sql("SELECT alkstore.check_in('worker-1', 'emails', 1)")
+    drill.sql("SELECT alkstore.claim(%s, 'worker-1')", [ACME])
+    drill.set_clock("0")
+    assert drill.run("A dead worker") == ["worker-1|emails|1"]
+    assert drill.run("A dead worker", 1) == ["1"]
+    assert drill.claim(ACME) == [job_id]
+
+
 def test_a_stuck_batch_finishes(drill):
     parent, child = drill.enqueue("reports"), drill.enqueue(ACME)
     drill.sql("SELECT alkstore.add_children('reports', %s, %s, %s)", [parent, ACME, [child]])

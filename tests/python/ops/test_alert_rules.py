@@ -3,11 +3,13 @@
 import json
 import re
 import subprocess
+from contextlib import closing
 from pathlib import Path
 
 import pytest
 import yaml
 
+from alkstore.tasks import App
 from tests.harness.unpacked_programs import program
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.limited_queues import BEHIND, create_limited_queues
@@ -141,6 +143,33 @@ def test_only_new_dead_jobs_raise_an_alert(store, scrape, tmp_path):
     expected = {34: [], 36: [], 37: ["ExporterDown"], 40: [], 67: [], 79: [], 111: []}
     growing = ["DeadJobsGrowing old", "DeadJobsGrowing new"]
     assert_alerts(tmp_path, scrapes, expected | {80: growing, 105: growing})
+
+
+def test_a_silent_worker_alerts_before_its_leases_expire(store, clock, scrape, tmp_path):
+    queue = store.queue("limited")
+    queue.set_limit(concurrency=1)
+    queue.enqueue_batch([1, 2])
+    assert queue.claim_one("dead")
+    check_in(store, "dead", "limited", 1, busy=1)
+    scrapes = []
+    for _ in range(7):
+        check_in(store, "restarted", "limited", 1)
+        scrapes.append(scrape())
+        clock.advance(60)
+    silent = ["SilentWorker silent worker"]
+    assert_alerts(tmp_path, scrapes, {1: [], 2: silent, 5: silent, 6: []})
+
+
+def test_unrunnable_jobs_alert_unless_a_deploy_soon_ends(store, target, scrape, tmp_path):
+    healthy = scrape()
+    store.queue("default").enqueue({"task": "new", "args": [], "kwargs": {}})
+    with closing(App(target)) as app:
+        app.task(name="old")(lambda: None)
+        app.worker(burst=True).run()
+    declined = [scrape()] * 6
+    assert_alerts(tmp_path, declined + [healthy] * 6, {5: [], 10: []})
+    expected = {9: [], 10: ["UnrunnableJobs unrunnable jobs"], 15: []}
+    assert_alerts(tmp_path, [*declined, healthy, *declined, *[healthy] * 3], expected)
 
 
 def test_an_exporter_that_is_never_scraped(tmp_path):

@@ -1,9 +1,22 @@
 -- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
+--
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
 SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
   'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
 FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
+UNION ALL
+SELECT
+  'warning', 'silent worker', worker_id, max(seen_at, claimed) AS since,
+  'silent: the worker holds ' || n || iif(n = 1, ' job', ' jobs') || ', but has stopped checking in',
+  'SELECT *' || jobs || '  -- if it is dead, run alkstore end-claims, or: '
+    || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
+FROM (
+  SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
+WHERE since < now - 45
 UNION ALL
 SELECT
   'notice', 'idle consumer', stream, min(since),

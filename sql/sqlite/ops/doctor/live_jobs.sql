@@ -5,6 +5,8 @@
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
 -- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
+-- - `has_idle` is NULL for a queue without a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have
+--   no claims.
 --
 -- `deadly job` and `long job` report only the worst job of each queue. Check-ins are optional, so a queue that has never had one may
 -- still have a worker, and its `no worker` is only a warning. `unswept` allows for a sweep once a minute.
@@ -65,7 +67,7 @@ behind AS MATERIALIZED (
 )
 SELECT
   CASE
-    WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+    WHEN finding IN ('held by limit', 'paused') OR has_idle AND since >= now - 300 THEN 'notice'
     WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
     ELSE 'warning'
   END,
@@ -87,7 +89,8 @@ SELECT
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
-      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
+        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, or make the handler faster')
         || iif(has_tenants, '; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
@@ -107,8 +110,14 @@ FROM (
     WHEN shared THEN '__alkstore_shared_' || b.queue
     WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
     ELSE base || '/tenant='
-  END) behind, __alkstore_clock
-WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
+  END) behind
+LEFT JOIN (
+  SELECT queue AS base, max(worker_id NOT IN (
+    SELECT worker_id FROM alkstore_workers WHERE busy UNION SELECT worker_id FROM work WHERE condition = 'processing')) AS has_idle
+  FROM alkstore_workers GROUP BY 1) USING (base), __alkstore_clock
+WHERE since < now - CASE
+  WHEN finding = 'no worker' OR has_idle OR has_idle = 0 AND finding <> 'falls behind' THEN 60
+  WHEN finding = 'paused' THEN 3600 ELSE 300 END
 UNION ALL
 SELECT
   'warning', 'unswept', base, NULL,

@@ -28,7 +28,7 @@ SELECT alkstore.check_in('v', 's', 1);
 SELECT is(
   pg_temp.lines('SELECT worker_id, minute, queue FROM alkstore._activity ORDER BY minute, queue')
   || pg_temp.lines('(TABLE told EXCEPT ALL TABLE alkstore.activity) UNION ALL (TABLE alkstore.activity EXCEPT ALL TABLE told)'),
-  '{|999999960|q,|999999960|r,|1000000020|q,v|1000000200|s,1000000200|s|1|0|0|0|[]|[]}',
+  '{|999999960|q,w|999999960|r,|1000000020|q,v|1000000200|s,1000000200|s|1|0|0|0|[]|[]}',
   '[activity] PostgreSQL: merging the rows of a past minute does not change the view');
 
 SELECT pg_temp.fresh();

@@ -35,10 +35,10 @@ INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('v', 'p', 0), 
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> critical|stuck worker|w|the worker is running, but cannot start jobs|SELECT * FROM alkstore_jobs WHERE worker_id = 'w';  -- read the log of this worker, and restart it
 
--- [doctor] if a worker has checked in, jobs that have been ready for only five minutes are not reported
+-- [doctor] if a busy worker has checked in, jobs that have been ready for only five minutes are not reported
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
 UPDATE test_clock SET now = now + 300;
-INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> (no rows)
 
@@ -53,7 +53,7 @@ SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 -- [doctor] falls behind: jobs have been ready for over five minutes although a worker is running
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('p', '2'), ('p', '3'), ('q', '1'), ('q', '2');
 UPDATE test_clock SET now = now + 301;
-INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'one that does not check in');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
 --> warning|falls behind|p|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster

@@ -1,0 +1,147 @@
+-- Doctor's findings about silent workers, and about jobs that wait beside a worker
+BEGIN;
+SELECT plan(9);
+\ir ../clock.sql
+\ir ../_effects.sql
+\ir ../_steps.sql
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 100);
+SELECT alkstore.enqueue(queue => 'r/tenant=a', payload => '1', visibility_timeout_s => 300);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT alkstore.claim(queue => 'r/tenant=a', worker_id => 'w', n => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT pg_temp.advance(45);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in');
+SELECT pg_temp.advance(254);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'warning|w|5 minutes silent: the worker holds 1 job, but has stopped checking in');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.verdict('[doctor] silent worker: after 45 seconds, with the claims of all queues and tenants, until they lapse');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(60);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT pg_temp.advance(86000);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'warning|w|23 hours silent: the worker holds 1 job, but has stopped checking in');
+SELECT pg_temp.advance(500);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'notice|long job|24 hours running: job 1 is still being processed by w');
+SELECT pg_temp.verdict('[doctor] silent worker: the last check-in is kept for a day, and long job names the worker after that');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(100);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.advance(100);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.advance(46);
+SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in');
+SELECT pg_temp.verdict('[doctor] a worker that checks in for any queue, or claims a job, is not silent');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(100);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.verdict('[doctor] a worker without check-ins or without claims is not silent');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(80);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT pg_temp.advance(40);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT alkstore.check_out(worker_id => 'w');
+SELECT pg_temp.advance(50);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.advance(300);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.advance(46);
+SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'warning|w|46 seconds silent: the worker holds 1 job, but has stopped checking in');
+SELECT pg_temp.verdict('[doctor] a worker that has checked out is not silent until it checks in again');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.pause(queue => 'q/tenant=a');
+SELECT pg_temp.advance(60);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'notice|paused|61 seconds waiting in a paused queue: 1 job is ready to run (tenant a)');
+SELECT pg_temp.advance(30);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.verdict('[doctor] paused: after a minute if the queue has a worker');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit(queue => 'q', concurrency => 1);
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 1);
+SELECT pg_temp.advance(60);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'notice|held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run');
+SELECT pg_temp.verdict('[doctor] held by limit: after a minute if the queue has a worker');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1', visibility_timeout_s => 90000);
+SELECT pg_temp.advance(60);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'notice|falls behind|61 seconds behind: 1 job is ready to run');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '1');
+SELECT pg_temp.advance(240);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'warning|falls behind|5 minutes behind: 1 job is ready to run');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '1');
+SELECT pg_temp.verdict('[doctor] falls behind: a notice after a minute beside an idle worker');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.enqueue(queue => 'r', payload => '1', visibility_timeout_s => 90000);
+SELECT pg_temp.advance(61);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 2, busy => 0);
+SELECT alkstore.claim(queue => 'r', worker_id => 'v', n => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.advance(240);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '0');
+SELECT pg_temp.verdict('[doctor] a worker with a busy handler or a claim in any queue is not idle');
+
+SELECT * FROM finish();
+ROLLBACK;

@@ -1,0 +1,146 @@
+-- Doctor's findings about silent workers, and about jobs that wait beside a worker
+
+-- [doctor] silent worker: after 45 seconds, with the claims of all queues and tenants, until they lapse
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 100);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('r/tenant=a', '1', 300);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('r/tenant=a', 'w', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+UPDATE test_clock SET now = now + 45;
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+UPDATE test_clock SET now = now + 1;
+SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in
+UPDATE test_clock SET now = now + 254;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 1);
+SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> warning|w|5 minutes silent: the worker holds 1 job, but has stopped checking in
+UPDATE test_clock SET now = now + 1;
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+
+-- [doctor] silent worker: the last check-in is kept for a day, and long job names the worker after that
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+UPDATE test_clock SET now = now + 60;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+UPDATE test_clock SET now = now + 86000;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 1);
+SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> warning|w|23 hours silent: the worker holds 1 job, but has stopped checking in
+UPDATE test_clock SET now = now + 500;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> notice|long job|24 hours running: job 1 is still being processed by w
+
+-- [doctor] a worker that checks in for any queue, or claims a job, is not silent
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+UPDATE test_clock SET now = now + 100;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+UPDATE test_clock SET now = now + 100;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+UPDATE test_clock SET now = now + 46;
+SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in
+
+-- [doctor] a worker without check-ins or without claims is not silent
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 1);
+UPDATE test_clock SET now = now + 100;
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+
+-- [doctor] a worker that has checked out is not silent until it checks in again
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+UPDATE test_clock SET now = now + 80;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+UPDATE test_clock SET now = now + 40;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+INSERT INTO alkstore_check_out(worker_id) VALUES ('w');
+UPDATE test_clock SET now = now + 50;
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+UPDATE test_clock SET now = now + 300;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+UPDATE test_clock SET now = now + 46;
+SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> warning|w|46 seconds silent: the worker holds 1 job, but has stopped checking in
+
+-- [doctor] paused: after a minute if the queue has a worker
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q/tenant=a', '1', 90000);
+INSERT INTO alkstore_pause(queue) VALUES ('q/tenant=a');
+UPDATE test_clock SET now = now + 60;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+UPDATE test_clock SET now = now + 1;
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> notice|paused|61 seconds waiting in a paused queue: 1 job is ready to run (tenant a)
+UPDATE test_clock SET now = now + 30;
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+
+-- [doctor] held by limit: after a minute if the queue has a worker
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
+UPDATE test_clock SET now = now + 60;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+UPDATE test_clock SET now = now + 1;
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> notice|held by limit|61 seconds held by its limit of 1 at once: 1 job is ready to run
+
+-- [doctor] falls behind: a notice after a minute beside an idle worker
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q/tenant=a', '1', 90000);
+UPDATE test_clock SET now = now + 60;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+UPDATE test_clock SET now = now + 1;
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> notice|falls behind|61 seconds behind: 1 job is ready to run
+SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%a worker is idle%';
+--> 1
+UPDATE test_clock SET now = now + 240;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> warning|falls behind|5 minutes behind: 1 job is ready to run
+SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%a worker is idle%';
+--> 1
+
+-- [doctor] a worker with a busy handler or a claim in any queue is not idle
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('r', '1', 90000);
+UPDATE test_clock SET now = now + 61;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 2, 0);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('r', 'v', 1);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+UPDATE test_clock SET now = now + 240;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%a worker is idle%';
+--> 0
