@@ -46,6 +46,8 @@ The App round (--app) uses all features on the same jobs, with the same faults a
 
     app_round         starts the processes, paces the faults, and waits for the workers to finish
     app_tasks         the App: its tasks, limits, schedule and on_dead hook
+    app_versions      the tasks that differ between the versions that the round rolls out and back
+    app_waits         doctor or the status must explain each job that waits beside an idle worker
     app_workload      the clients, and the three kinds of worker
     app_changes       triggers that log each change of a job, because workers journal no claims
     app_history       joins that log with the journals

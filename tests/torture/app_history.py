@@ -13,8 +13,10 @@ from typing import Any, NamedTuple
 from tests.model.history import Record
 from tests.model.tenants import MARK
 from tests.torture.app_changes import Change
-from tests.torture.app_tasks import ERASED, TICK
+from tests.torture.app_tasks import ERASED, TICK, new_task_of
 from tests.torture.journal import Call
+
+DEPLOY_S = 3600  # How long workers leave a job to another version.
 
 
 def token_in(payload: str | None) -> str | None:
@@ -86,6 +88,22 @@ class Job:
         """Return the call with this name that was made during the attempt that was acked."""
         done = [record.attempt for record in self.records if record.outcome == "done"]
         return next((call for call in self.named(name) if call.arguments["attempt"] in done), None)
+
+    def may_be_refused(self, attempt: int) -> bool:
+        """Return whether a worker of the old version may have been unable to run this attempt."""
+        has_run = any(run.arguments["attempt"] == attempt for run in self.named("run"))
+        return bool(new_task_of(self.token)) and not has_run
+
+    def was_declined(self, attempt: int) -> bool:
+        is_released = any(change.attempt == attempt for change in self.logged("released"))
+        return is_released and self.may_be_refused(attempt)
+
+    def has_outlasted_deploy(self, attempt: int) -> bool:
+        """Return whether a worker of the old version was entitled to fail this attempt."""
+        return self.may_be_refused(attempt) and any(
+            claim.attempt == attempt and claim.claimed_at >= self.changes[0].run_at + DEPLOY_S
+            for claim in self.logged("claimed")
+        )
 
     @property
     def state(self) -> str:

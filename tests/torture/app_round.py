@@ -11,12 +11,20 @@ from functools import partial
 from typing import Any, TypeVar
 
 from tests.model.drivers import JOB_COLUMNS
-from tests.torture import audit_app
+from tests.torture import app_waits, audit_app
 from tests.torture.app_changes import start_logging
 from tests.torture.app_history import token_in
-from tests.torture.app_tasks import DECLARED_SCHEDULE, DJANGO_SCHEDULE, DRAINING, ERASED, TICK
+from tests.torture.app_tasks import (
+    DECLARED_SCHEDULE,
+    DJANGO_SCHEDULE,
+    DRAINING,
+    ERASED,
+    ROLLED_OUT,
+    TICK,
+    new_task_of,
+)
 from tests.torture.app_workload import WORKER_ROLES, run_client, run_worker
-from tests.torture.database import Driver, install
+from tests.torture.database import Driver, call_sql, install
 from tests.torture.fault_injector import FaultInjector
 from tests.torture.journal import read
 from tests.torture.supervisor import Role, Supervisor, processes
@@ -25,7 +33,7 @@ T = TypeVar("T")
 
 COMMON_FAULTS = {
     "kill_process": 3, "kill_worker": 2, "kill_parent": 1, "kill_child": 1, "stop_worker": 2,
-    "terminate_process": 2, "move_clock": 8, "jump_clock": 1, "hold_locks": 1, "hold_snapshot": 1,
+    "deploy": 2, "move_clock": 8, "jump_clock": 1, "hold_locks": 1, "hold_snapshot": 1,
 }  # fmt: skip
 FAULT_COUNTS = {
     "postgres": COMMON_FAULTS | {"kill_backend": 3, "restart_server": 1},
@@ -48,6 +56,7 @@ MOVE_WORKERS_CLOCK = """
 
 class AppRound(FaultInjector):
     api = "app"
+    observations: list[dict[str, Any]]
 
     @property
     def prefix(self) -> str:
@@ -55,6 +64,7 @@ class AppRound(FaultInjector):
 
     def run(self, seconds: float) -> dict[str, Any]:
         """Run the round on an empty database, and return the final state."""
+        self.observations = []
         with closing(self.connect()) as driver:
             install(driver, self.engine)
             start_logging(driver, self.engine)
@@ -78,6 +88,9 @@ class AppRound(FaultInjector):
         finally:
             self.supervisor.shutdown()
         survivors = self.supervisor.survivors()
+        if has_drained:
+            self.roll_back_with_blocked_jobs()
+        (self.folder / ROLLED_OUT).touch()
         if self.engine == "postgres":
             self.query(end_other_sessions)
         for _ in range(10):  # The schedule added jobs until the shutdown.
@@ -85,14 +98,19 @@ class AppRound(FaultInjector):
                 break
             self.query(lambda _: self.jump_clock())
             self.run_burst_worker()
-        return self.state() | {"unexercised": unexercised, "survivors": survivors}
+        state = self.state()
+        stats = audit_app.audit(read(self.folder), state).stats
+        unexercised += [name for name in app_waits.REQUIRED if not stats[name]]
+        return state | {"unexercised": unexercised, "survivors": survivors}
 
     def run_burst_worker(self) -> None:
-        arguments = (self.api, "burst", self.url, self.folder, "burst")
-        process = processes.Process(target=run_worker, args=arguments, daemon=True)
+        self.run_process("burst", partial(run_worker, self.api, "burst"))
+
+    def run_process(self, name: str, run: Callable[..., None]) -> None:
+        process = processes.Process(target=run, args=(self.url, self.folder, name), daemon=True)
         process.start()
         process.join(600)
-        assert process.exitcode == 0, f"the burst worker failed: see {self.folder}/burst.log"
+        assert process.exitcode == 0, f"{name} failed: see {self.folder}/{name}.log"
 
     def query(self, action: Callable[[Driver], T]) -> T:
         """Run `action` on a new connection, and repeat it if a fault makes it fail."""
@@ -123,7 +141,7 @@ class AppRound(FaultInjector):
             }
 
         tables = self.query(read_tables)
-        return tables | {"thread_errors": self.thread_errors()}
+        return tables | {"thread_errors": self.thread_errors(), "observations": self.observations}
 
     # -- Faults
 
@@ -151,7 +169,16 @@ class AppRound(FaultInjector):
                 time.sleep(CHECK_S)
                 if driver.run(sql)[0][0] >= before + CLAIMS_PER_FAULT:
                     break
+            self.observations.append(app_waits.observe(driver, self.engine))
         super().inject_fault(counts)
+
+    def deploy(self) -> None:
+        """Start a rollout or a rollback with one worker. Other faults replace the rest in time."""
+        if (marker := self.folder / ROLLED_OUT).exists():
+            marker.unlink()
+        else:
+            marker.touch()
+        self.terminate_process()
 
     def kill_worker(self) -> None:
         self.supervisor.kill(self.rng, self.rng.choice(WORKER_ROLES))
@@ -161,6 +188,47 @@ class AppRound(FaultInjector):
         with self.suspended(self.rng.choice(self.supervisor.workers())):
             self.move_clock(10)
             time.sleep(self.rng.random() * 2)
+
+    # -- The final rollback
+
+    def roll_back_with_blocked_jobs(self) -> None:
+        """Observe an idle worker of the old version beside jobs that cannot start, and free them.
+
+        Workers are rarely idle during the faults, so a short round would otherwise test no wait.
+        """
+        plans = (app_waits.HOLDER, *app_waits.BLOCKED)
+        self.run_process("producer", partial(run_client, self.api, self.engine, plans=plans))
+        self.call("pause", queue=app_waits.PAUSED_QUEUE)
+        self.claim_and_fall_silent()
+        self.query(lambda _: self.move_clock(app_waits.MINUTE_S + 1))
+        (self.folder / ROLLED_OUT).unlink(missing_ok=True)
+        run = partial(run_worker, self.api, "rollback", self.url, self.folder)
+        supervisor = Supervisor(self.folder, self.journal, {"rollback": Role(run, is_worker=True)})
+        unseen = {("delayed" if new_task_of(p.token) else "ready", p.token) for p in plans[1:]}
+        try:
+            for _ in range(CHECKS_WITHOUT_PROGRESS):
+                time.sleep(CHECK_S)
+                supervisor.reap()
+                observation = self.query(partial(app_waits.observe, engine=self.engine))
+                self.observations.append(observation)
+                unseen -= {(wait.condition, wait.token) for wait in observation["waits"]}
+                if not unseen:
+                    break
+        finally:
+            supervisor.shutdown()
+        self.call("end_claims", queue="slots", worker_id=app_waits.SILENT_WORKER)
+        self.call("resume", queue=app_waits.PAUSED_QUEUE)
+
+    def claim_and_fall_silent(self) -> None:
+        """Act as a worker on another machine, whose death no other worker can prove."""
+        for _ in range(CHECKS_WITHOUT_PROGRESS):
+            if self.query(lambda db: db.claim(app_waits.HELD_QUEUE, app_waits.SILENT_WORKER, 1)):
+                break
+            time.sleep(CHECK_S)  # The claims of a killed worker may fill the shared limit.
+        self.call("check_in", worker_id=app_waits.SILENT_WORKER, queue="slots", handlers=1, busy=1)
+
+    def call(self, name: str, **arguments: str | int) -> None:
+        self.query(lambda driver: driver.run(call_sql(self.engine, name, **arguments)))
 
     # -- Draining
 
@@ -173,12 +241,16 @@ class AppRound(FaultInjector):
             driver.cancel_batch(queue, id, 1000)
 
     def wait_for_workers(self) -> bool:
-        """Wait for as long as jobs keep ending. Return True if only the schedule's jobs remain."""
+        """Wait for as long as jobs keep ending.
+
+        Return True if the only jobs left are the schedule's, and those that need the new version.
+        """
         fewest, checks = math.inf, 0
         while checks < CHECKS_WITHOUT_PROGRESS:
             self.supervisor.reap()
             self.query(self.finish_cancels)
-            if not (left := sum(token != TICK for token in self.query(unfinished_jobs))):
+            tokens = self.query(unfinished_jobs)
+            if not (left := sum(token != TICK and not new_task_of(token) for token in tokens)):
                 return True
             fewest, checks = min(fewest, left), 0 if left < fewest else checks + 1
             # A killed worker's claims must lapse. The gaps grow, so that a slow worker's do not.

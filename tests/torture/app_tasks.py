@@ -1,6 +1,6 @@
 """The App of the torture test. Its tasks journal their runs, and behave at random.
 
-The only argument of a task is a token, which identifies the call that enqueued it.
+The first argument of a task is a token, which identifies the call that enqueued it.
 """
 
 from __future__ import annotations
@@ -12,6 +12,7 @@ import sys
 import time
 from collections.abc import Iterator
 from contextlib import contextmanager
+from importlib import import_module
 from pathlib import Path
 from random import Random
 from typing import Any, NamedTuple
@@ -39,6 +40,9 @@ TIMEOUT_S, HANG_S = 1, 60  # The time limit of some calls, and the sleep that it
 MAX_MEMORY_MB = 160
 TASK_OPTIONS: dict[str, Any] = {"visibility_timeout_s": 6, "backoff_base_s": 1}
 DRAINING = "draining"  # Once this file exists, the clients exit and every task succeeds.
+ROLLED_OUT = "rolled-out"  # A worker that starts while this file exists has the new version.
+# Only the new version can run these tasks' jobs, whose tokens start with the task's name.
+NEW_TASKS: dict[str, dict[str, Any]] = {"added": {}, "changed": {"extra": True}}  # with kwargs
 TICK = "tick"  # The periodic task's name, which is also the token of all its jobs.
 DECLARED_SCHEDULE = f"torture:{TICK}"
 DJANGO_SCHEDULE = f"django:{TICK}"  # The audit knows it as DECLARED_SCHEDULE too.
@@ -56,11 +60,21 @@ for name, limit in SHARED_LIMITS.items():
     app.limit(name, shared=True, **limit._asdict())
 
 
+def is_new_version() -> bool:
+    return os.environ.get("TORTURE_VERSION") == "new"
+
+
+def new_task_of(token: str | None) -> str | None:
+    name = (token or "").partition("-")[0]
+    return name if name in NEW_TASKS else None
+
+
 class Api:
     """The calls that differ between an App and Django, which has a subclass."""
 
     def task(self, name: str, tx: Any = None, **options: Any) -> Any:
-        task: Any = {"sync": sync_task, "async": async_task, TICK: tick}[name]
+        task: Any = {"sync": sync_task, "async": async_task, TICK: tick}.get(name)
+        task = task or getattr(import_module("tests.torture.app_versions"), name)
         return task.using(tx=tx, **options)
 
     def job_id(self, enqueued: Any) -> Any:
@@ -84,14 +98,16 @@ class Plan(NamedTuple):
         return MARK.join(filter(None, (self.options["queue"], self.options.get("tenant"))))
 
     def task(self, api: Api, tx: Any = None) -> Any:
-        task = api.task("async" if self.is_async else "sync", tx, **self.options)
+        name = new_task_of(self.token) or ("async" if self.is_async else "sync")
+        task = api.task(name, tx, **self.options)
         return task.after(child.prepare(api) for child in self.children) if self.children else task
 
     def prepare(self, api: Api) -> Any:
         return self.task(api).prepare(self.token)
 
     def enqueue(self, api: Api, tx: Any) -> Any:
-        return api.job_id(self.task(api, tx).enqueue(self.token))
+        kwargs = NEW_TASKS[name] if (name := new_task_of(self.token)) else {}
+        return api.job_id(self.task(api, tx).enqueue(self.token, **kwargs))
 
 
 class Planner:

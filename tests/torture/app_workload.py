@@ -7,42 +7,48 @@ import os
 import signal
 import sys
 import traceback
-from collections.abc import Callable
+from collections.abc import Callable, Sequence
 from functools import partial
+from importlib import import_module
 from pathlib import Path
 from typing import Any
 
 from alkstore import StopToken
 from tests.torture.app_changes import log_schedule_call, mark
+from tests.torture.app_history import token_in
 from tests.torture.app_tasks import (
     DECLARED_SCHEDULE,
     DRAINING,
     ERASED,
     KEYED_SCHEDULES,
     MAX_MEMORY_MB,
+    NEW_TASKS,
     QUEUES,
+    ROLLED_OUT,
     TICK,
     Api,
     Plan,
     Planner,
     app,
+    new_task_of,
 )
 from tests.torture.base_actor import Actor
 from tests.torture.binding_workload import DRAIN_S, set_up_process
-from tests.torture.database import JOB_TABLE, JOBS_VIEW, classify_errors
+from tests.torture.database import JOB_TABLE, JOBS_VIEW, call_sql, classify_errors
 
 # The relative frequency of each step. Keys are method names of Client.
 STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
     "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2, "erase": 1,
-    "follow": 2,
+    "follow": 2, "enqueue_new_task": 2, "end_claims": 1,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
+MAX_NEW_JOBS = 12  # So that the jobs that no worker can run never fill that backlog.
 DEBOUNCED = "debounced-"  # Starts the tokens of the jobs that are neither cancelled nor revived.
 
 WORKER_COMMANDS = {
-    "app": ["alkstore", "worker", "tests.torture.app_tasks:app"],
+    "app": ["alkstore", "worker", "tests.torture.app_versions:app"],
     "django": ["django", "alkstore_worker"],
 }
 WORKER_ROLES = ("threads", "loop", "spawn")
@@ -51,6 +57,7 @@ WORKER_OPTIONS = {
     "threads": ["--concurrency=4", "--prefetch-keys"],
     "loop": ["--concurrency=4"],
     "spawn": ["--processes=2", f"--max-memory-mb={MAX_MEMORY_MB}"],
+    "rollback": ["--concurrency=4", "--no-scheduler"],
     "burst": ["--concurrency=4", "--burst", "--no-scheduler"],
 }
 
@@ -115,6 +122,12 @@ class Client(Actor):
 
     def enqueue_batch(self) -> None:
         self.enqueue(self.planner.tree(self.rng.choice((1, 1, 2, 3))))
+
+    def enqueue_new_task(self) -> None:
+        rows = self.query(f"SELECT CAST(payload AS text) FROM {JOB_TABLE[self.engine]}")
+        if sum(bool(new_task_of(token_in(payload))) for (payload,) in rows) < MAX_NEW_JOBS:
+            plan, name = self.planner.job(), self.rng.choice(list(NEW_TASKS))
+            self.enqueue(plan._replace(token=f"{name}-{plan.token}"))
 
     def enqueue_unique(self) -> None:
         others = self.rng.choice(({"serial_key": "s"}, {"delay_s": 2}, {"expires_s": 1}))
@@ -245,6 +258,14 @@ class Client(Actor):
         if self.isolation != "REPEATABLE READ":
             self.call("erase_tenant", erase)
 
+    def end_claims(self) -> None:
+        """Act as an operator who does not check whether the worker is dead."""
+        where = "condition = 'processing'"
+        if claims := self.query(f"SELECT queue, worker_id FROM {self.prefix}jobs WHERE {where}"):
+            queue, worker_id = self.rng.choice(claims)
+            sql = call_sql(self.engine, "end_claims", queue=queue, worker_id=worker_id)
+            self.call("end_claims", lambda: self.driver.run(sql), worker_id=worker_id)
+
     def count_batch(self) -> None:
         def count(queue: Any, id: int) -> list[int]:
             p = queue.get_progress(id, tx=self.tx)
@@ -277,15 +298,19 @@ class Client(Actor):
             self.call(name, lambda: action(self.store.queue(queue), id), id=id)
 
 
-def prepare_process(url: str, folder: Path, name: str) -> None:
+def prepare_process(url: str, folder: Path, name: str, *, is_new: bool) -> None:
     set_up_process(folder, name)
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
     os.environ.update(ALKSTORE_URL=url, TORTURE_FOLDER=str(folder), TORTURE_WORKER=name)
+    os.environ["TORTURE_VERSION"] = "new" if is_new else "old"
     os.environ["DJANGO_SETTINGS_MODULE"] = "tests.torture.django_project.settings"
 
 
-def run_client(api: str, engine: str, url: str, folder: Path, name: str) -> None:
-    prepare_process(url, folder, name)
+def run_client(
+    api: str, engine: str, url: str, folder: Path, name: str, plans: Sequence[Plan] = ()
+) -> None:
+    """Enqueue `plans`, and take random steps until the round drains."""
+    prepare_process(url, folder, name, is_new=True)
     if api == "django":
         import django
 
@@ -295,6 +320,8 @@ def run_client(api: str, engine: str, url: str, folder: Path, name: str) -> None
         client: Client = DjangoClient(engine, url, folder, name)
     else:
         client = Client(engine, url, folder, name)
+    for plan in plans:
+        client.enqueue(plan)
     try:
         client.work_while(lambda: not (folder / DRAINING).exists())
     except Exception:
@@ -302,10 +329,11 @@ def run_client(api: str, engine: str, url: str, folder: Path, name: str) -> None
 
 
 def run_worker(api: str, role: str, url: str, folder: Path, name: str) -> None:
-    prepare_process(url, folder, name)
+    prepare_process(url, folder, name, is_new=(folder / ROLLED_OUT).exists())
     if role == "loop":
         os.environ["PGOPTIONS"] = r"-c default_transaction_isolation=repeatable\ read"
     if (api, role) == ("app", "loop"):
+        import_module("tests.torture.app_versions")
         stop = StopToken.on_signals(signal.SIGTERM)
         worker = app.worker(concurrency=4, stop=stop, drain_s=DRAIN_S, sweep_s=1, worker_id=name)
         asyncio.run(worker.arun())

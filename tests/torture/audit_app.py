@@ -15,6 +15,7 @@ from typing import Any
 from alkstore import Limit
 from tests.model.tenants import base_queue, is_tenant
 from tests.torture import (
+    app_waits,
     audit_app_batches,
     audit_app_counts,
     audit_app_erasure,
@@ -126,7 +127,8 @@ def check_ends(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         failed = [run.arguments["attempt"] for run in job.named("run") if run.result == "fail"]
         for death in job.logged("died"):
             has_expired = death.expires_at is not None and death.expires_at < death.died_at
-            if death.attempts_left and not has_expired and death.attempt not in failed:
+            has_failed = death.attempt in failed or job.has_outlasted_deploy(death.attempt)
+            if death.attempts_left and not has_expired and not has_failed:
                 yield f"{job} died with attempts left: {death.last_error}"
 
 
@@ -269,7 +271,8 @@ def check_claims(
         elif change.kind in ("released", "retried", "removed"):
             leases[queue].pop(change.id, None)
         if change.kind == "claimed" and limit:
-            starts[queue, limit][change.claimed_at] += 1
+            if not history.jobs[change.id].was_declined(change.attempt):  # That refunds the rate.
+                starts[queue, limit][change.claimed_at] += 1
             valid = [id for id, until in leases[queue].items() if until >= change.now]
             stats[f"claims of the last {kind}slot"] += len(valid) == limit.concurrency
             if limit.concurrency and len(valid) > limit.concurrency:
@@ -303,7 +306,8 @@ def check_errors(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
             yield f"{call.name} of {call.actor} failed: {call.error}"
     for job in history.jobs.values():
         for record in job.records:
-            if record.error and not EXPECTED_ERROR.match(record.error):
+            is_expected = not record.error or EXPECTED_ERROR.match(record.error)
+            if not (is_expected or job.has_outlasted_deploy(record.attempt)):
                 yield f"{job} raised {record.error}"
 
 
@@ -311,5 +315,5 @@ CHECKS = (
     check_enqueues, check_ends, check_runs, check_records, check_batches, check_serial_keys,
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
     *audit_app_batches.CHECKS, audit_app_erasure.check_erasures, *audit_app_status.CHECKS,
-    *audit_app_stops.CHECKS, audit_app_counts.check_task_counts,
+    *audit_app_stops.CHECKS, audit_app_counts.check_task_counts, app_waits.check_waits,
 )  # fmt: skip

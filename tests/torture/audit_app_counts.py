@@ -14,7 +14,7 @@ from tests.model.tenants import base_queue
 from tests.torture.app_history import AppHistory
 
 REQUIRED = ("attempts reported by task",)
-HOOK = "(on_dead)"
+HOOK, UNKNOWN = "(on_dead)", "(unknown)"
 
 
 def check_task_counts(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
@@ -23,6 +23,7 @@ def check_task_counts(history: AppHistory, stats: Counter[str]) -> Iterator[str]
     for job in history.jobs.values():
         for claim in job.logged("claimed"):
             claims[base_queue(job.queue), json.loads(claim.payload or "{}").get("task", HOOK)] += 1
+            claims[base_queue(job.queue), UNKNOWN] += job.may_be_refused(claim.attempt)
     reported: Counter[tuple[str, str]] = Counter()
     for queue, task, runs, *histograms in history.final.get("task_activity", ()):
         reported[queue, task] += runs

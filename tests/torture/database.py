@@ -94,6 +94,14 @@ def set_up(url: str, engine: str) -> None:
     driver.close()
 
 
+def call_sql(engine: str, name: str, **arguments: str | int) -> str:
+    """Return the statement for a call whose arguments need no escaping."""
+    values = ", ".join(map(repr, arguments.values()))
+    if engine == "postgres":
+        return f"SELECT alkstore.{name}({values})"
+    return f"INSERT INTO alkstore_{name}({', '.join(arguments)}) VALUES ({values})"
+
+
 def limit_name(queue: str) -> str:
     """Return the name under which the queue's limits are set."""
     return prefix(queue) if is_tenant(queue) else queue

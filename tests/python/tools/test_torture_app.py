@@ -16,10 +16,11 @@ from tests.torture import audit_app_stops
 from tests.torture.app_changes import Change, mark, start_logging
 from tests.torture.app_history import AppHistory
 from tests.torture.app_tasks import DECLARED_SCHEDULE, TICK, Plan
+from tests.torture.app_waits import HELD_QUEUE, PAUSED_QUEUE, SILENT_WORKER, Wait, observe
 from tests.torture.audit_app import REQUIRED, audit, unexercised
 from tests.torture.audit_app_counts import check_task_counts
 from tests.torture.audit_schedules import check_schedules
-from tests.torture.database import open_driver
+from tests.torture.database import call_sql, open_driver
 from tests.torture.journal import Call
 
 DEBOUNCED = {"unique_key": "d", "debounce_s": 1}
@@ -625,3 +626,63 @@ def test_task_statistics_must_match_the_claims(
     script.final["task_activity"] = [("open", task, runs, histogram, histogram)]
     history = AppHistory(script.calls, {**script.final, "loses_replies": loses_replies})
     assert len([*check_task_counts(history, Counter())]) == findings
+
+
+UNEXPLAINED = "job 1 ({}) waited for a minute beside an idle worker, and nothing said why"
+
+
+@pytest.mark.parametrize(
+    ("token", "queue", "error", "finding", "is_explained"),
+    [
+        ("a", "open", None, ("falls behind", "open", ""), True),
+        ("a", "open", None, ("falls behind", "slots", ""), False),
+        ("a", "open", "planned retry", ("dead letters", "open", ""), False),
+        ("a", HELD_QUEUE, None, ("silent worker", SILENT_WORKER, ""), True),
+        ("a", HELD_QUEUE, None, ("held by limit", "slots", ""), False),
+        ("a", PAUSED_QUEUE, None, ("paused", "open", ""), True),
+        ("a", PAUSED_QUEUE, None, ("falls behind", "open", ""), False),
+        ("added-a", "open", "unknown task 'added'", ("dead letters", "open", ""), True),
+        ("added-a", "open", None, ("unrunnable jobs", "open", "task 'added'"), True),
+        ("added-a", "open", None, ("unrunnable jobs", "open", "task 'changed'"), False),
+    ],
+)
+def test_a_wait_needs_the_right_explanation(
+    script: Script, token: str, queue: str, error: str | None, finding: Any, is_explained: bool
+) -> None:
+    script.enqueue(token, queue=queue)
+    script.complete(1)
+    wait = Wait(1, token, "ready" if token == "a" else "delayed", 0, error)
+    script.final["observations"] = [{"waits": [wait], "findings": [finding]}]
+    assert script.findings() == ([] if is_explained else [UNEXPLAINED.format(token)])
+
+
+def test_a_job_that_a_worker_postpones_without_a_reason_is_found(
+    script: Script, engine: str, target: str, clock: Any
+) -> None:
+    with closing(open_driver(target, engine)) as driver:
+        id = driver.enqueue("open", payload("added-a"), {"priority": 0})
+        driver.claim("open", "w", 1)
+        driver.run(call_sql(engine, "release", queue="open", job_id=id, attempt=1, delay_s=99))
+        clock.advance(60)
+        driver.run(call_sql(engine, "check_in", worker_id="w", queue="open", handlers=1))
+        assert observe(driver, engine)["waits"] == []
+        clock.advance(1)
+        observation = observe(driver, engine)
+    [wait] = observation["waits"]
+    script.final["observations"] = [observation | {"waits": [wait._replace(id=1)]}]
+    script.enqueue("added-a")
+    script.claim(1)
+    script.log("released", 1)
+    script.complete(1)
+    assert script.findings() == [UNEXPLAINED.format("added-a")]
+
+
+@pytest.mark.parametrize(("age_s", "findings"), [(3599, 1), (3600, 0)])
+def test_the_old_version_may_fail_a_new_task_only_after_an_hour(
+    script: Script, age_s: int, findings: int
+) -> None:
+    script.enqueue("added-a")
+    script.now += age_s
+    script.retry(1, "unknown task")
+    script.complete(1)
+    assert script.findings() == ["job 1 (added-a) raised unknown task"] * findings

@@ -1,4 +1,4 @@
-"""The tasks and the hook of app_tasks, declared with Django's API."""
+"""The tasks and the hook of app_tasks and app_versions, declared with Django's API."""
 
 from __future__ import annotations
 
@@ -14,6 +14,7 @@ from tests.torture.app_tasks import (
     TASK_OPTIONS,
     TICK,
     Api,
+    is_new_version,
     report,
     run_async,
     run_sync,
@@ -25,7 +26,7 @@ task = import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks
 class DjangoApi(Api):
     def task(self, name: str, tx: Any = None, **options: Any) -> Any:
         """Ignore `tx`, because the task must find Django's transaction by itself."""
-        declared = {"sync": sync_task, "async": async_task, TICK: tick}[name]
+        declared = {"sync": sync_task, "async": async_task, TICK: tick}.get(name) or globals()[name]
         return declared.using(queue_name=options.pop("queue"), **options)
 
     def job_id(self, enqueued: Any) -> int | None:
@@ -52,6 +53,26 @@ async def async_task(token: str) -> int | None:
 @task(queue_name="slots")
 def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
     run_sync(DjangoApi(), TICK)
+
+
+if is_new_version():
+
+    @task_options(name="added", **TASK_OPTIONS)
+    @task(queue_name="open")
+    def added(token: str) -> int | None:
+        return run_sync(DjangoApi(), token)
+
+    @task_options(name="changed", **TASK_OPTIONS)
+    @task(queue_name="open")
+    def changed(token: str, extra: bool) -> int | None:
+        return run_sync(DjangoApi(), token)
+
+else:
+
+    @task_options(name="changed", **TASK_OPTIONS)
+    @task(queue_name="open")
+    def before_the_change(token: str) -> None:
+        raise AssertionError("the old version accepted the new arguments")
 
 
 on_dead(report)
