@@ -24,7 +24,7 @@ from tests.torture.app_tasks import (
     new_task_of,
 )
 from tests.torture.app_workload import WORKER_ROLES, run_client, run_worker
-from tests.torture.database import Driver, call_sql, install
+from tests.torture.database import JOB_TABLE, Driver, call_sql, install
 from tests.torture.fault_injector import FaultInjector
 from tests.torture.journal import read
 from tests.torture.supervisor import Role, Supervisor, processes
@@ -198,6 +198,11 @@ class AppRound(FaultInjector):
         """
         plans = (app_waits.HOLDER, *app_waits.BLOCKED)
         self.run_process("producer", partial(run_client, self.api, self.engine, plans=plans))
+        # The silent worker's lease outlasts the round, so its job is stranded unless end_claims
+        # works. No other lease may lapse on a slow machine, because that would count as a start.
+        lease = f"CASE queue WHEN '{app_waits.HELD_QUEUE}' THEN 1000000 ELSE 300 END"
+        sql = f"UPDATE {JOB_TABLE[self.engine]} SET visibility_timeout_s = {lease}"
+        self.query(lambda driver: driver.run(sql))
         self.call("pause", queue=app_waits.PAUSED_QUEUE)
         self.claim_and_fall_silent()
         self.query(lambda _: self.move_clock(app_waits.MINUTE_S + 1))

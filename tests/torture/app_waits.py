@@ -21,19 +21,13 @@ from tests.torture.database import Driver
 MINUTE_S = 60
 SILENT_WORKER = "remote"
 HELD_QUEUE, PAUSED_QUEUE = "slots/tenant=held", "open/tenant=paused"
-# The silent worker claims this job, which takes the tenant's only slot. The lease outlasts the
-# round, so both jobs of that tenant are stranded unless end_claims works.
-HOLDER = Plan(
-    "holder", False, {"queue": "slots", "tenant": "held", "visibility_timeout_s": 10**6}, []
-)
+# The silent worker claims this job, which takes the tenant's only slot.
+HOLDER = Plan("holder", False, {"queue": "slots", "tenant": "held"}, [])
 # The jobs that cannot start after the final rollback.
 BLOCKED = (
     Plan("held", False, {"queue": "slots", "tenant": "held"}, []),
     Plan("paused", False, {"queue": "open", "tenant": "paused"}, []),
-    *(
-        Plan(f"{task}-last", False, {"queue": "open", "visibility_timeout_s": 300}, [])
-        for task in NEW_TASKS
-    ),
+    *(Plan(f"{task}-last", False, {"queue": "open"}, []) for task in NEW_TASKS),
 )
 REQUIRED = (
     "waits explained by a silent worker", "waits explained by a pause",

@@ -41,7 +41,7 @@ STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
     "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2, "erase": 1,
-    "follow": 2, "enqueue_new_task": 2, "end_claims": 1,
+    "follow": 2, "enqueue_new_task": 2, "end_claims": 1, "enqueue_burst": 1,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 MAX_NEW_JOBS = 12  # So that the jobs that no worker can run never fill that backlog.
@@ -122,6 +122,11 @@ class Client(Actor):
 
     def enqueue_batch(self) -> None:
         self.enqueue(self.planner.tree(self.rng.choice((1, 1, 2, 3))))
+
+    def enqueue_burst(self) -> None:
+        """Reach a rate limit, for which a round on a slow machine would otherwise wait longest."""
+        children = [self.planner.job(queue="paced", tenant=None) for _ in range(6)]
+        self.enqueue(self.planner.job()._replace(children=children))
 
     def enqueue_new_task(self) -> None:
         rows = self.query(f"SELECT CAST(payload AS text) FROM {JOB_TABLE[self.engine]}")
@@ -303,6 +308,7 @@ def prepare_process(url: str, folder: Path, name: str, *, is_new: bool) -> None:
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # The parent process handles shutdown.
     os.environ.update(ALKSTORE_URL=url, TORTURE_FOLDER=str(folder), TORTURE_WORKER=name)
     os.environ["TORTURE_VERSION"] = "new" if is_new else "old"
+    os.environ["XDG_STATE_HOME"] = str(folder.parent)  # for the lock files of crash recovery
     os.environ["DJANGO_SETTINGS_MODULE"] = "tests.torture.django_project.settings"
 
 
