@@ -160,13 +160,14 @@ def test_a_silent_worker_alerts_before_its_leases_expire(store, clock, scrape, t
     assert_alerts(tmp_path, scrapes, {1: [], 2: silent, 5: silent, 6: []})
 
 
-def test_unrunnable_jobs_alert_unless_a_deploy_soon_ends(store, target, scrape, tmp_path):
-    healthy = scrape()
+def test_unrunnable_jobs_alert_unless_a_deploy_soon_ends(store, target, command, tmp_path):
+    """Uses the real clock, which a burst worker needs in order to exit."""
+    healthy = command("metrics")[1]
     store.queue("default").enqueue({"task": "new", "args": [], "kwargs": {}})
     with closing(App(target)) as app:
         app.task(name="old")(lambda: None)
         app.worker(burst=True).run()
-    declined = [scrape()] * 6
+    declined = [command("metrics")[1]] * 6
     assert_alerts(tmp_path, declined + [healthy] * 6, {5: [], 10: []})
     expected = {9: [], 10: ["UnrunnableJobs unrunnable jobs"], 15: []}
     assert_alerts(tmp_path, [*declined, healthy, *declined, *[healthy] * 3], expected)
