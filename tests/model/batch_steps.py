@@ -15,7 +15,7 @@ OUTCOMES = (
     (None, None, None), ("ack", None, None), ("retry", None, 0), ("retry", "boom", 3),
     ("retry", "", None), ("fail", None, None), ("fail", "Grüße", None), ("release", None, None),
     ("release", None, 0), ("release", None, 2), ("heartbeat", None, None),
-    ("heartbeat", None, None),
+    ("heartbeat", None, None), ("decline", "unknown task", 2), ("decline", None, None),
 )  # fmt: skip
 INVALID_OUTCOMES = (
     ("cancel", None, None), ("ACK", None, None), (None, "boom", None), ("ack", None, 0),

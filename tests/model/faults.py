@@ -359,10 +359,10 @@ BATCHES = {
     ),
     "settle_batch rejects the release of a lapsed claim": (
         (
-            "WHEN 'release' THEN '-infinity' ELSE moment END",
-            "WHEN 'release' THEN moment ELSE moment END",
+            "'decline') THEN '-infinity' ELSE moment END",
+            "'decline') THEN moment ELSE moment END",
         ),
-        ("AND (NEW.outcome = 'release' OR claim_expires_at", "AND (claim_expires_at"),
+        ("AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at", "AND (claim_expires_at"),
     ),
 }
 

@@ -73,7 +73,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     **dict.fromkeys(("unique_key", "serial_key"), ("'k'", "'__alkstore_k'", "NULL")),
     "job_ids": ("ARRAY[2, 2, 9]", "ARRAY[]::bigint[]", "ARRAY[2, NULL]"),
     "attempts": ("ARRAY[1, 1, 1]", "NULL", "ARRAY[1, NULL]"),
-    "outcome": ("'ack'", "'retry'", "'fail'", "'release'", "'heartbeat'"),
+    "outcome": ("'ack'", "'retry'", "'fail'", "'release'", "'decline'", "'heartbeat'"),
     "outcomes": ("ARRAY['retry', 'release', NULL]", "ARRAY['fail', 'heartbeat']", "NULL"),
     "errors": ("ARRAY['boom', NULL, NULL]", "ARRAY['', NULL]", "NULL"),
     "delays_s": ("ARRAY[0, 2147483647, NULL]", "ARRAY[NULL, NULL]::bigint[]", "NULL"),

@@ -53,6 +53,16 @@ class Limit:
             assert sum(second > now - self.per_s for second in self.claimed_at) <= self.rate
             assert self.claimed_at.count(now) <= math.ceil(self.rate / self.per_s)
 
+    def refund(self, claimed_at: int) -> None:
+        """Undo the latest start, if it was in the second in which a declined job was claimed."""
+        if self.rate and self.per_s and self.next_start:
+            start = self.next_start - Fraction(self.per_s, self.rate)
+            if math.floor(start) == claimed_at:
+                self.next_start = start
+                del self.claimed_at[-1:]
+                if self.used_up_until is not None:
+                    self.used_up_until = min(self.used_up_until, claimed_at - 1)
+
     def _start(self, now: int) -> Fraction:
         return max(Fraction(now), self.next_start or Fraction(0))
 

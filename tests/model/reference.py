@@ -164,7 +164,7 @@ class Model(Streams):
         self.children |= {job.id: Child(id, child_queue) for job in jobs}
         if not in_repair:
             parent.is_parent = parent.blocked = True
-            parent.immediate = parent.run_at <= self.now
+            parent.immediate |= parent.run_at <= self.now
         return True
 
     def can_adopt(self, parent: Job, job: Job) -> bool:
@@ -533,6 +533,13 @@ class Model(Streams):
         if job is None or job.state != "processing" or job.claim != (queue, id, attempt):
             return "rejected"
         if outcome == "release":  # Accepted even if the claim has lapsed.
+            self.give_back(job, delay_s)
+        elif outcome == "decline":  # Likewise.
+            assert job.claimed_at is not None
+            for limit in self.charged_limits(queue):
+                limit.refund(job.claimed_at)
+            job.retry_error = job.retry_error if error is None else error
+            job.has_reported, job.staged = True, (attempt, None, None)
             self.give_back(job, delay_s)
         elif job.lapsed(self.now):
             return "rejected"

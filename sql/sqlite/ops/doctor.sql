@@ -47,6 +47,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
   UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_declined
   UNION ALL SELECT * FROM __alkstore_doctor_history
   UNION ALL SELECT * FROM __alkstore_doctor_batches
   UNION ALL SELECT * FROM __alkstore_doctor_schedules
