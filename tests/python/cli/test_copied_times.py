@@ -43,6 +43,29 @@ def test_a_time_from_the_log_selects_the_jobs_that_died_since(command, target, t
         assert job["job_id"] == job_id
 
 
+SLOW_REPLY = """
+import time
+from alkstore.worker.completer import Completer
+
+sent = Completer.sent
+Completer.sent = lambda self, batch, *more: time.sleep(bool(batch)) or sent(self, batch, *more)
+"""
+
+
+@on_sqlite
+def test_the_lines_about_a_death_select_the_job_despite_a_slow_reply(command, target, tmp_path):
+    with ExitStack() as stack:
+        project = Project(tmp_path, target, stack)
+        project.write(SLOW_REPLY)
+        project.enqueue("fail", max_attempts=1)
+        worker = project.start("--burst")
+        assert worker.status() == 0
+    times = re.findall(r"^(\d\S+ \S+) .* failed (?:with|permanently)", worker.log, re.MULTILINE)
+    assert len(times) == 2
+    for text in times:
+        assert len(objects(command("dead", "default", "--since", text, "--json")[1])) == 1
+
+
 def test_a_time_of_death_splits_the_dead_jobs_at_that_job(command, store, clock, engine, target):
     queue, job_ids = store.queue("q"), []
     for _ in range(3):

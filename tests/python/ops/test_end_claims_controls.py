@@ -64,6 +64,7 @@ def test_the_dashboard_has_a_button_for_a_silent_worker(store, clock, target, re
     assert (read_only.rows[-1], read_only.forms) == ([DEAD, "3", "a, b"], [])
     app = client(web.app(target, write=True))
     [action] = get(app, "workers").forms
+    assert action in get(app, "").forms  # under the finding "silent worker"
     page = get(app, post(app, action).headers["location"])
     assert (page.said, page.forms) == ("Claims ended: 3", [])
     assert restarted() == [DEAD] * 3

@@ -138,7 +138,8 @@ def log_attempt(name: str, outcome: Outcome) -> None:
         duration_s = (claimed.returned_at or monotonic()) - claimed.called_at
         token = _current_job.set(job)  # for log filters
         try:
-            log.log(level, f"task %s (job %d, attempt %d) {ending} %.3f s", *details, duration_s)
+            message = f"task %s (job %d, attempt %d) {ending} %.3f s"
+            outcome.log_ending(log, level, message, *details, duration_s)
         finally:
             _current_job.reset(token)
 
