@@ -41,7 +41,7 @@ BEGIN
     RETURNING j.queue)
   SELECT coalesce(array_agg(e.queue), '{}') INTO names FROM ended e;
   PERFORM alkstore._wake_freed(q.name) FROM (SELECT DISTINCT unnest(names)) q (name);
-  RETURN cardinality(names);
+  RETURN cardinality(names)::bigint;
 END $$;
 COMMENT ON FUNCTION alkstore.end_claims(text, text, bigint, bigint) IS
 'Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The attempts count toward
