@@ -24,6 +24,7 @@ from .calls.arguments import Duration
 from .calls.known import remember
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
 from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
+from .engines.forgotten_tx import checked, in_block
 from .engines.interface import Engine
 from .errors import StoreClosed
 from .job import JobHandle
@@ -134,7 +135,10 @@ class AsyncStore(StoreCalls[AsyncTx]):
                 awaited = AsyncTransaction(tx, partial(run_in_thread, thread))
                 if self._calls.SINGLE_WRITER:
                     remember(awaited)
-                yield awaited
+                with in_block(self._wrapped, tx):
+                    yield awaited
+        if awaited._after_commit:
+            await awaited._after_commit.arun()
 
     async def close(self) -> None:
         """Wait for calls in progress, then close the connections. Closing again has no effect."""
@@ -169,8 +173,9 @@ class AsyncStore(StoreCalls[AsyncTx]):
         if isinstance(operation, UntilStopped):
             return await run_until_stopped(operation)
         if not isinstance(operation, Call) or operation.tx is None:
+            execute = checked(self._wrapped, engine.execute)
             return await run_in_thread(
-                self._threads, operation, engine.execute, undo=self._release_abandoned
+                self._threads, operation, execute, undo=self._release_abandoned
             )
         if isinstance(tx := operation.tx, AsyncTransaction):
             undo = partial(self._release_abandoned, tx=tx._transaction)

@@ -53,10 +53,24 @@ _OWN_BLOCKER = """
           AND client_addr IS NOT DISTINCT FROM inet_client_addr()
           AND NOT $3::bigint[] <@ ARRAY(SELECT pid::bigint FROM pg_catalog.pg_stat_activity))"""
 
+_IDLE_BLOCKER = """
+    SELECT min(pid) FROM pg_catalog.pg_stat_activity
+    WHERE pid IN (SELECT unnest(pg_blocking_pids(pid)) FROM pg_catalog.pg_locks WHERE NOT granted)
+      AND (state ~ '^idle in' AND xact_start < now() - $2::float8 * interval '1 s') IS NOT FALSE
+      AND (pid = ANY ($1::bigint[])
+        OR datname = current_database() AND usename = session_user
+          AND client_addr IS NOT DISTINCT FROM inet_client_addr()
+          AND NOT $1::bigint[] <@ ARRAY(SELECT pid::bigint FROM pg_catalog.pg_stat_activity))"""
+
 
 def own_blocker(waiter: int | None, sql: str, pids: list[int], idle_s: float) -> Call[int | None]:
     """Find which of `pids` is idle and blocks `waiter`, or behind a pooler, the statement `sql`."""
     return Call(_OWN_BLOCKER, (waiter, sql, pids, idle_s), value)
+
+
+def idle_blocker(pids: list[int], age_s: float) -> Call[int | None]:
+    """Find which of `pids` blocks any session, in an idle transaction older than `age_s`."""
+    return Call(_IDLE_BLOCKER, (pids, age_s), value)
 
 
 def is_open(xid: int) -> Call[bool]:

@@ -7,7 +7,7 @@ from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
 from functools import cache, partial
 from types import SimpleNamespace
-from typing import Any
+from typing import Any, NamedTuple
 
 from asgiref.sync import sync_to_async
 from django.db import DatabaseError, connections, transaction
@@ -17,10 +17,11 @@ from ..job import JobHandle, Retry
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks
+from ..taskcore.inline.commits import Held, check_observable, hold
 from ..worker import Route
 from . import store
 from .connections import check_task_writes, overwrite
-from .database import DjangoStore
+from .database import DjangoStore, alias
 from .declarations import import_tasks_modules
 from .lifespans import project_lifespan
 
@@ -48,12 +49,27 @@ def inline_mode(find: Callable[..., Route], settings: Callable[[], QueueSettings
     return Inline(SimpleNamespace(store=lambda tx: store), describe, raises=True)
 
 
-def update_results(results: list[Any], attempts: dict[int, JobHandle[Any]]) -> None:
-    """Give the results of an enqueue call the outcomes of their last attempts."""
-    for result in results:
-        last = job._state.task_result if (job := attempts.get(int(result.id))) else None
-        if last is not None and last.is_finished:
-            overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
+class BackendRunner(NamedTuple):
+    """Runs the jobs of an `InlineBackend`, and gives each result its last attempt's outcome."""
+
+    inline: Inline
+    raises: bool
+
+    def enqueued(self, jobs: list[tuple[str, int]], results: list[Any], on_commit: bool) -> None:
+        held = {job[1]: (job, result) for job, result in zip(jobs, results, strict=True)}
+        if on_commit:
+            check_observable(connection := connections[alias()])
+            hold(connection, self, held)
+        else:
+            self.run_held(held, None)
+
+    def run_held(self, jobs: Held, tx: object) -> None:
+        """Django's store is always in the connection's transaction, so it needs no `tx`."""
+        attempts = self.inline.run_now([job for job, _ in jobs.values()], raises=self.raises)
+        for job_id, (_, result) in jobs.items():
+            last = job._state.task_result if (job := attempts.get(job_id)) else None
+            if last is not None and last.is_finished:
+                overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
 
 
 def run_here(find: Callable[..., Route], job: JobHandle[Any]) -> None:

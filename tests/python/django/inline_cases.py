@@ -2,13 +2,16 @@
 
 # ruff: noqa: PT009, PT027
 
-from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
-from unittest import mock
+from contextlib import asynccontextmanager, closing, contextmanager, nullcontext, suppress
+from importlib.util import find_spec
+from unittest import mock, skipUnless
 
 from django.db import IntegrityError, connection, models, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
-from alkstore import TransactionAborted
+from alkstore import InvalidOption, TransactionAborted
+from alkstore.django import store
+from alkstore.django.database import target
 from alkstore.django.tasks import (
     continue_with,
     current_job,
@@ -86,7 +89,7 @@ def create_twice(how):
             Group.objects.create(name="a")
 
 
-class Shared:
+class WithGroups:
     @classmethod
     def setUpClass(cls):
         if Group._meta.db_table not in connection.introspection.table_names():
@@ -97,6 +100,8 @@ class Shared:
     def setUp(self):
         Group.objects.all().delete()
 
+
+class Shared(WithGroups):
     def test_the_result_is_finished(self):
         with transaction.atomic():
             result = create.using(tenant=7, delay_s=600).enqueue("a")
@@ -169,3 +174,88 @@ class InTransaction(Shared, TestCase):
 @backend(INLINE)
 class InAutocommit(Shared, TransactionTestCase):
     pass
+
+
+@task
+def create_in_atomic():
+    with transaction.atomic():
+        create.enqueue("second")
+        Group.objects.create(name="first")
+
+
+def names():
+    return [each.name for each in Group.objects.order_by("id")]
+
+
+class OnCommit(WithGroups):
+    def test_tasks_run_after_the_outermost_block(self):
+        self.assertEqual(create.enqueue("a").status, "SUCCESSFUL")
+        with transaction.atomic():
+            with transaction.atomic():
+                result = create.after([create_in_atomic.prepare()]).enqueue("c")
+            Group.objects.create(name="b")
+            self.assertEqual(result.status, "READY")
+        self.assertEqual(result.status, "SUCCESSFUL")
+        self.assertEqual(names(), ["a", "b", "first", "second", "c"])
+
+    def test_rolled_back_tasks_do_not_run(self):
+        def roll_back():
+            with transaction.atomic():
+                result = create.enqueue("undone")
+                transaction.set_rollback(True)
+            return result
+
+        undone = [roll_back()]
+        with transaction.atomic():
+            for name in "ab":
+                undone.append(roll_back())
+                create.enqueue(name)
+        self.assertEqual((names(), {each.status for each in undone}), (["a", "b"], {"READY"}))
+
+    def test_an_error_keeps_the_commit_and_the_other_tasks(self):
+        for begin in transaction.atomic, store.transaction:
+            with self.assertRaises(IntegrityError), begin():
+                Group.objects.create(name="a")
+                create.enqueue("a")
+                create.enqueue("b")
+            self.assertEqual(names(), ["a", "b"])
+            Group.objects.all().delete()
+
+    def test_continuations_run(self):
+        fan_out.enqueue()
+        self.assertEqual(names(), list("abc"))
+
+    async def test_async_code_can_enqueue(self):
+        self.assertEqual((await create_async.aenqueue("a")).return_value, 1)
+
+    @skipUnless(find_spec("pydantic"), "an App needs pydantic")
+    @skipUnless(connection.vendor == "postgresql", "the SQLite database is in memory")
+    def test_an_app_observes_the_connection(self):
+        from alkstore.tasks import App
+
+        seen = []
+        with closing(App(target(), inline="on_commit")) as app:
+            look = app.task(lambda: seen.append(names()), name="look")
+            look.using(tx=connection).enqueue()
+            with store.transaction() as tx:
+                look.using(tx=connection).enqueue()
+                look.using(tx=tx).enqueue()
+                Group.objects.create(name="a")
+        self.assertEqual(seen, [[], ["a"], ["a"]])
+
+
+@backend(INLINE, ON_COMMIT=True)
+class OnCommitInTransaction(OnCommit, TestCase):
+    def test_captured_callbacks_do_not_repeat_a_task(self):
+        with self.captureOnCommitCallbacks(execute=True), transaction.atomic():
+            create.enqueue("a")
+        self.assertEqual(names(), ["a"])
+
+
+@backend(INLINE, ON_COMMIT=True)
+class OnCommitInAutocommit(OnCommit, TransactionTestCase):
+    def test_a_manual_transaction_is_refused(self):
+        transaction.set_autocommit(False)
+        self.addCleanup(transaction.set_autocommit, True)
+        self.addCleanup(transaction.rollback)
+        self.assertRaisesRegex(InvalidOption, "autocommit is off", create.enqueue, "a")

@@ -17,8 +17,9 @@ from typing import Any
 from psycopg import errors, pq
 
 from ...calls import Call, Rows
-from ...calls.known import own_blocker
+from ...calls.known import idle_blocker, own_blocker
 from ...errors import Busy
+from ..interface import Engine
 from . import connections as pg
 
 _CHECK_INTERVAL_S = 5.0
@@ -65,6 +66,14 @@ def execute_watched(
         ) from error
     finally:
         connection.while_waiting = None
+
+
+def find_idle_blocker(engine: Engine, age_s: float) -> int | None:
+    """Return the server process of an old, idle transaction of ours that blocks any session."""
+    if not (pids := _open_transactions()):
+        return None
+    with engine.session() as session:  # the transaction may have the pool's last connection
+        return session.execute(idle_blocker(pids, age_s))
 
 
 def _open_transactions() -> list[int]:

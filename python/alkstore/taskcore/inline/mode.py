@@ -19,7 +19,9 @@ from ...worker.lifespan import Lifespan, LifespanScope
 from ..deploy.settings import QueueSettings
 from ..execution.attempts import log
 from ..execution.dead_jobs import is_notice
+from .blocked import explain_lock_error, watched
 from .caller import Caller
+from .commits import Held, check_observable, hold, is_observable
 from .direct import await_handler, settle
 from .jobs import Family, OwnJobs
 from .joined import joined
@@ -45,6 +47,7 @@ class Inline:
 
     def __init__(self, database: Any, describe: Callable[[], Tasks], raises: bool) -> None:
         self._database, self._describe, self._raises = database, describe, raises
+        self.on_commit = False
         self._current: ContextVar[_Run | None] = ContextVar("alkstore.inline", default=None)
         self._families: set[Family] = set()
         self._lifespans: WeakValueDictionary[object, SharedLifespan] = WeakValueDictionary()
@@ -55,10 +58,40 @@ class Inline:
         run = self._outer()
         return run.store if run and run.is_joined else None
 
-    def run(
+    def check(self, tx: object) -> None:
+        """Refuse a transaction whose jobs would never run. Call this before storing them."""
+        if self.on_commit and tx is not None and self._outer() is None:
+            check_observable(tx)
+
+    def run(self, jobs: Jobs, tx: object = None) -> None:
+        """Run jobs that were just enqueued, or hold them until `tx` commits."""
+        if not self._holds(jobs, tx):
+            self.run_now(jobs, tx)
+
+    async def arun(self, jobs: Jobs, tx: object = None) -> None:
+        """Like `run`. Async tasks run on this event loop, and sync tasks in a thread."""
+        if not self._holds(jobs, tx):
+            await self._arun_now(jobs, tx)
+
+    def run_held(self, jobs: Held, tx: object) -> None:
+        self.run_now(list(jobs.values()), tx)
+
+    async def arun_held(self, jobs: Held, tx: object) -> None:
+        await self._arun_now(list(jobs.values()), tx)
+
+    def _holds(self, jobs: Jobs, tx: object) -> bool:
+        if not self.on_commit or tx is None or not jobs:
+            return False
+        if (outer := self._outer()) and not is_observable(tx):
+            outer.add(jobs)  # a task's transaction has ended by the time that the task has
+        else:
+            hold(tx, self, {job[1]: job for job in jobs})
+        return True
+
+    def run_now(
         self, jobs: Jobs, tx: object = None, *, raises: bool | None = None
     ) -> dict[int, JobHandle[Any]]:
-        """Run jobs that were just enqueued. Returns the last attempt of each, by ID."""
+        """Run the jobs. Returns the last attempt of each, by ID."""
         outer = self._outer()
         if not jobs or (outer and outer.postpones(jobs)):
             return {}
@@ -66,8 +99,7 @@ class Inline:
         raises = self._raises if raises is None else raises
         return copy_context().run(self._run, store, jobs, tx, caller, raises)
 
-    async def arun(self, jobs: Jobs, tx: object = None) -> None:
-        """Like `run`. Async tasks run on this event loop, and sync tasks in a thread."""
+    async def _arun_now(self, jobs: Jobs, tx: object) -> None:
         outer = self._outer()
         if not jobs or (outer and outer.postpones(jobs)):
             return
@@ -95,11 +127,12 @@ class Inline:
     ) -> dict[int, JobHandle[Any]]:
         outer, tasks = self._outer(), self._describe()
         with ExitStack() as stack:
-            if tx is not None:
-                store = stack.enter_context(joined(store, tx, caller))
-            run = _Run(tasks, store, caller, outer, self._families)
+            in_tx = store if tx is None else stack.enter_context(joined(store, tx, caller))
+            run = _Run(tasks, in_tx, caller, outer, self._families)
             run.is_joined |= tx is not None
             stack.callback(run.close)
+            if store._has_own_connections and not store._calls.SINGLE_WRITER:
+                stack.enter_context(watched(store, lambda: run._job))
             run.add(jobs)
             self._current.set(run)
             if outer is None and tasks.lifespan:
@@ -186,6 +219,8 @@ class _Run:
             else:
                 check_result(copy_context().run(route.handler, job))
         except BaseException as error:
+            if self.is_joined and self.store._calls.SINGLE_WRITER:
+                explain_lock_error(error)
             is_retried = settle(self.store, job, error, self.lifespan, inline=True)
             if not isinstance(error, Exception):
                 raise
