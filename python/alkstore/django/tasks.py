@@ -230,22 +230,25 @@ class InlineBackend(AlkstoreBackend):
     """A `BACKEND` for tests and development that runs each task before `enqueue()` returns.
 
     It works like `App.inline`. `enqueue()` raises the exception of a task's last attempt, unless
-    the setting has `"RAISES": False` beside `BACKEND`.
+    the setting has `"RAISES": False` beside `BACKEND`. With `"ON_COMMIT": True`, a task that is
+    enqueued in `atomic()` runs after the commit, which then raises its exception.
     """
 
     def __init__(self, alias: str, params: dict[str, Any]) -> None:
         super().__init__(alias, params)
         self._raises = params.get("RAISES", True)
-        if not isinstance(self._raises, bool):
-            raise ImproperlyConfigured(
-                f"TASKS[{alias!r}]['RAISES'] must be True or False, not {self._raises!r}"
-            )
+        self._on_commit = params.get("ON_COMMIT", False)
+        for name, value in (("RAISES", self._raises), ("ON_COMMIT", self._on_commit)):
+            if not isinstance(value, bool):
+                raise ImproperlyConfigured(
+                    f"TASKS[{alias!r}][{name!r}] must be True or False, not {value!r}"
+                )
 
     def _enqueued(self, jobs: list[tuple[str, int]], results: list[TaskResult]) -> None:
-        from .inline import inline_mode, update_results  # other producers do not load the worker
+        from .inline import BackendRunner, inline_mode  # other producers do not load the worker
 
         inline = inline_mode(_direct_router(), queue_settings)
-        update_results(results, inline.run(jobs, raises=self._raises))
+        BackendRunner(inline, self._raises).enqueued(jobs, results, self._on_commit)
 
 
 def backends() -> list[AlkstoreBackend]:

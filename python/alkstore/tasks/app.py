@@ -13,6 +13,7 @@ from types import FrameType
 from typing import (
     TYPE_CHECKING,
     Any,
+    Literal,
     ParamSpec,
     Protocol,
     TypedDict,
@@ -99,7 +100,7 @@ class App:
             reads `ALKSTORE_URL` at first use.
         name: Identifies the app's schedules among those of other apps in the same database. The
             default is the name of the module that creates the app.
-        inline: Run each task before its `enqueue()` returns, without a worker. See `App.inline`.
+        inline: Run tasks without a worker: True, or preferably `"on_commit"`. See `App.inline`.
         inline_raises: In inline mode, `enqueue()` raises the exception of a task's last attempt.
             With False, the exception is only logged and stored.
     """
@@ -113,7 +114,7 @@ class App:
         synchronous: str = "full",
         schema: str = "alkstore",
         pool_size: int = 10,
-        inline: bool = False,
+        inline: bool | Literal["on_commit"] = False,
         inline_raises: bool = True,
     ) -> None:
         module = _module_of(_caller())
@@ -150,16 +151,24 @@ class App:
         return self._database.store()
 
     @property
-    def inline(self) -> bool:
+    def inline(self) -> bool | Literal["on_commit"]:
         """Whether each task runs before its `enqueue()` returns. Tests can set this attribute.
 
+        With `"on_commit"`, a task that is enqueued with `tx` runs after that transaction commits.
+        `tx` must then be an SQLAlchemy session, Django's connection or `Store.transaction()`.
         Delays and backoff are skipped, and time limits do not apply. Older jobs do not run.
         """
-        return self._database.inline is not None
+        inline = self._database.inline
+        return "on_commit" if inline and inline.on_commit else inline is not None
 
     @inline.setter
-    def inline(self, value: bool) -> None:
-        if not _boolean("inline", value):
+    def inline(self, value: bool | Literal["on_commit"]) -> None:
+        if not isinstance(value, bool) and value != "on_commit":
+            raise InvalidOption(
+                "invalid_option: inline must be True or False, or 'on_commit', not "
+                f"{short_repr(value)}"
+            )
+        if not value:
             self._database.inline = None
         elif not self.inline:
             from ..taskcore.inline import Inline, Tasks
@@ -168,6 +177,8 @@ class App:
                 return Tasks(self._router(), self._served(None), self._settings, self._lifespan)
 
             self._database.inline = Inline(self._database, describe, self._inline_raises)
+        if inline := self._database.inline:
+            inline.on_commit = value == "on_commit"
 
     @inline.deleter
     def inline(self) -> None:  # mock.patch.object() deletes the attribute to restore it

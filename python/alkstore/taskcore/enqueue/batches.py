@@ -93,6 +93,8 @@ class Tree:
         """Enqueue all jobs, and return the IDs of the outermost calls."""
         if self._after and self._tx is None:
             self._tx = blocking_tx(self._database.store(None), self._after.job.id)
+        if inline := self._database.inline:
+            inline.check(self._tx)
         store = self._database.store(self._tx)
         with ExitStack() as stack:
             contexts = [
@@ -108,6 +110,8 @@ class Tree:
         given_tx = self._tx
         if self._after and given_tx is None:
             self._tx = await blocking_tx(await self._database.async_store(None), self._after.job.id)
+        if inline := self._database.inline:
+            inline.check(self._tx)
         store = await self._database.async_store(self._tx)
         async with AsyncExitStack() as stack:
             contexts = [

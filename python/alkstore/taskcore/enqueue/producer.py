@@ -242,6 +242,8 @@ class Producer:
 
         `tasks` has the options of each job, if they differ from this task's.
         """
+        if inline := self._definition.database.inline:
+            inline.check(self._options.get("tx"))
         if tasks or self._extras:
             payloads = self._with_extras(payloads, tasks)
         if self._definition.middleware:
@@ -251,6 +253,8 @@ class Producer:
     def _aenqueueing(
         self, payloads: list[dict[str, Any]], tasks: Sequence[Self] = ()
     ) -> AbstractAsyncContextManager[Enqueueing]:
+        if inline := self._definition.database.inline:
+            inline.check(self._options.get("tx"))
         if tasks or self._extras:
             payloads = self._with_extras(payloads, tasks)
         if self._definition.middleware:
