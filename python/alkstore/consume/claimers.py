@@ -207,7 +207,9 @@ class Claimers:
         for claimer in self._tenants.difference(active):
             claimer.was_listed = False
             # After a recent claim, an outcome that is not yet sent may unblock the tenant's key.
-            if claimer.served_at < now - _FIND_TENANTS_S and claimer.queue not in self._unanswered:
+            # Refused claims do not count, because they repeat for as long as the tenant is due.
+            is_recent = claimer.admitted_at >= now - _FIND_TENANTS_S
+            if not is_recent and claimer.queue not in self._unanswered:
                 self.rotation.discard(claimer)
                 self.unproven.discard(claimer)
                 if claimer.served_at < now - _FORGET_TENANT_S:

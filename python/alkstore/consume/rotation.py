@@ -50,6 +50,7 @@ class Claimer:
         self.is_at_limit = False  # its own limit stopped the last claim
         self.polled_at = 0.0
         self.served_at = 0.0  # when it last had a claim
+        self.admitted_at = 0.0  # the same, without the claims that a shared limit refused
         self.expects_jobs = False  # the last claim found jobs, or a poll says that one is due
         self.has_backlog = not is_tenant  # until a claim gets fewer jobs than it asked for
         self.is_limited = False  # the last jobs that were claimed counted toward a limit
@@ -81,6 +82,8 @@ class Claimer:
         """Record a claim's `n` and `capacity`, and the payload sizes of the jobs that it found."""
         (n, capacity), now = wanted, time.monotonic()
         self.served_at, self.stopped_by, self.is_suspect = now, stopped_by, False
+        if sizes or stopped_by != "shared_limit":
+            self.admitted_at = now
         self.alone_since = min(self.alone_since, now) if stopped_by == "alone" else inf
         self.expects_jobs = bool(sizes) or stopped_by in ("capacity", "alone", "locked")
         self.expects_jobs |= stopped_by == "shared_limit" and self.group.refused is not None

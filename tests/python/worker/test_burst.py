@@ -135,3 +135,13 @@ def test_a_stop_request_ends_the_first_sweep(local, monkeypatch):
     monkeypatch.setattr(batches, "sweep", endless)
     Worker(local, {"q": print}, burst=True, sweep_s=LONG_S, stop=stop).run()
     assert record(local.queue("q"), job_id).attempts == 0
+
+
+@pytest.mark.parametrize("names", [["a/tenant=x"], ["a", "a/tenant=x", "a/tenant=y"]], ids=len)
+def test_delayed_jobs_behind_a_used_up_shared_rate_are_not_awaited(store, names):
+    store.queue("a").set_shared_limit(rate=1, per_s=LONG_S)
+    for name in names:
+        store.queue(name).enqueue("later", delay_s=LONG_S)
+    job_id = store.queue(names[-1]).enqueue("uses the rate")
+    burst(store)
+    assert is_gone(store.queue(names[-1]), job_id)
