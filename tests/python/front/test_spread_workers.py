@@ -23,6 +23,7 @@ from alkstore.consume import claimers, waiting
 from alkstore.runner import run
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
+from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
@@ -328,3 +329,23 @@ def test_end_claims_reaches_the_tenants_on_every_shard(pg_url: str) -> None:
         rows(pg_url, f"SELECT alkstore.claim('{queue}', 'dead')")
     ended = "SELECT alkstore.end_claims(q, 'dead') FROM unnest('{a, b, c, b}'::text[]) q"
     assert rows(pg_url, ended) == [(1,), (2,), (1,), (0,)]
+
+
+def test_declined_jobs_refund_their_rate_and_are_reported_on_every_shard(pg_url: str) -> None:
+    app, ran = App(pg_url), []
+    app.task(lambda name: ran.append(name), name="work", queue="b")
+    app.task(lambda: None, name="other", queue="a")
+    app.limit("a", rate=1, per_s=3600)
+    app.limit("b", rate=1, per_s=3600, per_tenant=True)
+    for url in shards_of(pg_url):  # so that the declined jobs do not become due again
+        Clock(url).advance(3 * 10**9)
+    with app.store as store:
+        queues = [store.queue("a"), *map(store.queue("b").tenant, TENANTS)]
+        declined = {queue.enqueue({"task": "added"}): queue for queue in queues}
+        for queue in queues:
+            queue.enqueue({"task": "work", "args": [queue.name]})
+        app.worker(burst=True).run()
+        assert sorted(ran) == sorted(queue.name for queue in queues)
+        assert all("'added'" in queue.get_status(id).error for id, queue in declined.items())
+    found = "SELECT subject, detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs'"
+    assert {name: text.count("'added'") for name, text in rows(pg_url, found)} == {"a": 1, "b": 2}

@@ -609,3 +609,36 @@ def test_a_heartbeat_that_has_waited_extends_the_lease_by_the_wait(site):
         )
         assert [(time - start).total_seconds() for time in times] == [62, 63]
     site.sql(f"SELECT alkstore.ack('waited', {job_id}, 1)")
+
+
+def test_a_declined_job_refunds_its_rates_and_is_reported(site, operator):
+    queue = operator.queue("declined")
+    queue.set_limit(rate=1, per_s=3600, per_tenant=True)
+    queue.set_shared_limit(rate=1, per_s=3600)
+    tenant = queue.tenant("acme")
+    first, second, _ = tenant.enqueue_batch(range(3))
+    assert tenant.claim_one("w").id == first
+    arguments = f"'{tenant.name}', ARRAY[{first}], '{{1}}', '{{decline}}', '{{no task}}', '{{600}}'"
+    declined = site.sql(f"SELECT result FROM alkstore.settle_batch({arguments})", "worker")
+    assert (declined, tenant.get_status(first).error) == ([("accepted",)], "no task")
+    assert [job.id for job in tenant.claim_batch("w", 3)] == [second]
+    found = "SELECT subject, detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs'"
+    assert site.sql(found, "viewer") == [("declined", "workers declined 1 job: no task")]
+
+
+def test_end_claims_and_the_remedy_for_a_silent_worker_free_its_jobs(cluster):
+    with cluster.installed() as site, site.open("operator") as store:
+        store.queue("q").set_shared_limit(concurrency=3)
+        queues = [store.queue("q"), *map(store.queue("q").tenant, "ab")]
+        for queue in queues:
+            job_id = queue.enqueue(1)
+            queue.claim_one("dead")
+        site.sql("SELECT alkstore.check_in('dead', 'q', 3)")
+        assert site.sql(f"SELECT alkstore.end_claims('q', 'dead', {job_id}, 1)", "worker") == [(1,)]
+        site.sql("""
+            CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql
+            AS $$ SELECT date_trunc('second', now()) + interval '1 min' $$""")
+        found = "SELECT remedy FROM alkstore.doctor WHERE finding = 'silent worker'"
+        [(remedy,)] = site.sql(found, "viewer")
+        site.sql(remedy.partition(", or: ")[2], "operator")
+        assert [queue.claim_one("next").attempt for queue in queues] == [2, 2, 2]

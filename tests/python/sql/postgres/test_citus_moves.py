@@ -49,6 +49,10 @@ CASES = {
         ACCEPTED.format("'{101, 102, 103}', '{1, 1, 1}', '{retry, retry, retry}'"),
     ),
     "settle_batch of a retry": ([JOBS, CLAIM], ACCEPTED.format("'{101}', '{1}', '{retry}'")),
+    "settle_batch of a decline": (
+        ["set_limit('q', rate => 2)", JOBS, CLAIM],
+        ACCEPTED.format("'{101}', '{1}', '{decline}', '{no task}', '{60}'"),
+    ),
     "claim_job": (
         [HISTORY, "set_limit('q', 2)", SERIAL],
         "job_id, attempt FROM claim_job('q', 101, 'w')",
