@@ -4,7 +4,8 @@
 -- Locks: the caller has locked the job. For a refund, the advisory locks of a claim (limits/admit.sql), without waiting, and then
 --   the rows in _queue_limit.
 --
--- The job's row in _status gets the negated attempt number, by which doctor recognizes the job until its next claim.
+-- The job's row in _status gets the negated attempt number, by which doctor recognizes the job until its next claim. Its
+-- result_error gets the reason, so that doctor can tell it from a later error. Only an acked attempt's result_error is ever shown.
 
 -- Returns the result for settle_batch.
 CREATE OR REPLACE FUNCTION alkstore._decline(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) RETURNS text
@@ -35,8 +36,9 @@ BEGIN
   UPDATE alkstore._job j SET retry_error = coalesce(reason, j.retry_error), tracked = true WHERE j.id = _decline.job_id;
   DELETE FROM alkstore._status s  -- an ID can repeat (core/sequences.sql)
   WHERE s.job_id = _decline.job_id AND (s.state IS NOT NULL OR s.queue <> _decline.queue);
-  INSERT INTO alkstore._status (job_id, created_at, queue, attempt) VALUES (_decline.job_id, created, _decline.queue, -_decline.attempt)
-  ON CONFLICT ON CONSTRAINT _status_pkey DO UPDATE SET attempt = excluded.attempt, result = NULL, result_error = NULL;
+  INSERT INTO alkstore._status (job_id, created_at, queue, attempt, result_error)
+  VALUES (_decline.job_id, created, _decline.queue, -_decline.attempt, reason)
+  ON CONFLICT ON CONSTRAINT _status_pkey DO UPDATE SET attempt = excluded.attempt, result = NULL, result_error = excluded.result_error;
   PERFORM alkstore._release(queue, job_id, attempt, delay_s, '-infinity');
   RETURN 'accepted';
 END $$;

@@ -5,8 +5,10 @@
 -- Only a limit's latest charge can be undone, and the charges of one second are interchangeable. Refunding an earlier second would
 -- add its allowance to a later one.
 --
--- The job's status record gets the negated attempt number, by which doctor recognizes the job until its next claim. The error is
--- converted to text as in fail.sql.
+-- The job's status record gets the negated attempt number, by which doctor recognizes the job until its next claim. Its
+-- result_error gets the reason, so that doctor can tell it from a later error. Only an acked attempt's result_error is ever shown.
+--
+-- The error is converted to text as in fail.sql.
 CREATE TRIGGER IF NOT EXISTS __alkstore_settle_decline INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'decline'
 BEGIN
   UPDATE __alkstore_queue_limit SET next_tick = next_tick - per_s, reopens_at = min(reopens_at, (next_tick - per_s) / rate)
@@ -16,6 +18,6 @@ BEGIN
   UPDATE __alkstore_job_2 SET retry_error = coalesce(
     substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
   WHERE id = NEW.job_id;
-  INSERT INTO __alkstore_save_status(id, queue, result_attempt) VALUES (NEW.job_id, NEW.queue, -NEW.attempt);
+  INSERT INTO __alkstore_save_status(id, queue, result_attempt, error) VALUES (NEW.job_id, NEW.queue, -NEW.attempt, substr(NEW.error, 1, 65536));
   INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
 END;

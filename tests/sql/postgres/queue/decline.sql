@@ -1,6 +1,6 @@
 -- The outcome decline of settle_batch. The result `locked` needs two sessions: tests/sql/isolation/settle_decline.spec
 BEGIN;
-SELECT plan(9);
+SELECT plan(11);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -115,6 +115,33 @@ SELECT pg_temp.expect($$ SELECT result FROM alkstore.settle_batch('q/tenant=a', 
 SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs' $$,
   'warning|q|workers declined 7 jobs: f; a; b; c; d');
 SELECT pg_temp.verdict('[decline] doctor lists the five most frequent reasons of a queue and its tenants');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', max_attempts => 9);
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.settle_batch('q', '{1}', '{1}', '{decline}', '{no a}', '{0}');
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.retry('q', 1, 2, NULL, 0);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs' $$);
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.retry('q', 1, 3, 'no a; still', 0);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs' $$, 'workers declined 1 job: no a; still');
+SELECT alkstore.claim('q', 'w');
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs' $$);
+SELECT alkstore.retry('q', 1, 4, 'timeout', 0);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'unrunnable jobs' $$);
+SELECT pg_temp.verdict('[decline] doctor reports a retry whose error continues the reason, but no other retry');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', max_attempts => 9);
+SELECT alkstore.claim('q', 'w');
+SELECT alkstore.settle_batch('q', '{1}', '{1}', '{decline}', '{no a}', '{0}');
+SELECT alkstore.claim('q', 'w');
+SELECT pg_temp.advance(301);
+SELECT alkstore.claim('q', 'w');
+SELECT pg_temp.advance(301);
+SELECT pg_temp.expect($$ SELECT finding FROM alkstore.doctor WHERE finding IN ('deadly job', 'unrunnable jobs') $$, 'deadly job');
+SELECT pg_temp.verdict('[decline] the reason does not hide a poison job from doctor');
 
 SELECT * FROM finish();
 ROLLBACK;

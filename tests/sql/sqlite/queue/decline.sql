@@ -173,3 +173,30 @@ INSERT INTO alkstore_settle_batch VALUES ('q/tenant=a', 7, 1, 'decline', 'f', 30
 --> 7
 SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'unrunnable jobs';
 --> warning|q|workers declined 7 jobs: f; a; b; c; d
+
+-- [decline] doctor reports a retry whose error continues the reason, but no other retry
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 9);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_settle_batch VALUES ('q', 1, 1, 'decline', 'no a', 0);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_settle_batch VALUES ('q', 1, 2, 'retry', NULL, 0);
+SELECT detail FROM alkstore_doctor WHERE finding = 'unrunnable jobs';
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_settle_batch VALUES ('q', 1, 3, 'retry', 'no a; still', 0);
+SELECT detail FROM alkstore_doctor WHERE finding = 'unrunnable jobs';
+--> workers declined 1 job: no a; still
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+SELECT detail FROM alkstore_doctor WHERE finding = 'unrunnable jobs';
+INSERT INTO alkstore_settle_batch VALUES ('q', 1, 4, 'retry', 'timeout', 0);
+SELECT detail FROM alkstore_doctor WHERE finding = 'unrunnable jobs';
+
+-- [decline] the reason does not hide a poison job from doctor
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) VALUES ('q', '1', 9);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_settle_batch VALUES ('q', 1, 1, 'decline', 'no a', 0);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+UPDATE test_clock SET now = now + 301;
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+UPDATE test_clock SET now = now + 301;
+SELECT finding FROM alkstore_doctor WHERE finding IN ('deadly job', 'unrunnable jobs');
+--> deadly job
