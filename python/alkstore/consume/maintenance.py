@@ -38,6 +38,8 @@ class Maintenance:
         handlers: The worker's concurrency, across all queues.
         activity: The counters of each queue that the worker serves.
         check_in: Whether to send check-ins.
+        at_once: Whether to check in before the block, so that doctor can name a worker that its
+            first job kills. A slow check-in continues in the background.
         sweep: Runs a batch of a sweep if one is due, and returns the monotonic time of the next.
         is_stuck: If this returns true, check-ins report no handlers, which doctor notices.
     """
@@ -51,6 +53,7 @@ class Maintenance:
         activity: dict[str, QueueActivity],
         *,
         check_in: bool = True,
+        at_once: bool = False,
         sweep: Callable[[Session], float] | None = None,
         is_stuck: Callable[[], object] = lambda: False,
     ) -> None:
@@ -64,6 +67,7 @@ class Maintenance:
             for counters in activity.values():
                 counters.enable()
         self._sends_check_ins = check_in
+        self._early_check_in = threading.Event() if check_in and at_once else None
         self._sweep = sweep
         self._has_checked_in = False
         self._failure_logged = False  # so that each outage is logged once
@@ -73,6 +77,8 @@ class Maintenance:
 
     def __enter__(self) -> Maintenance:
         self._thread.start()
+        if self._early_check_in:
+            self._early_check_in.wait(_INITIAL_DELAY_S)
         return self
 
     def __exit__(self, *error: object) -> None:
@@ -89,6 +95,12 @@ class Maintenance:
         sweep_at = inf if self._sweep is None else first_at
         aggregate_at = first_at
         with suppress(StoreClosed), self._session.for_other_thread() as session:
+            if self._early_check_in:
+                try:
+                    if self._check_in(session) == _REFUSED_INTERVAL_S:
+                        check_in_at += _REFUSED_INTERVAL_S
+                finally:
+                    self._early_check_in.set()
             while not self._stopping:
                 now = time.monotonic()
                 if now >= min(aggregate_at, check_in_at):

@@ -73,6 +73,7 @@ class AppWorker(Worker[Any]):
         super().__init__(application.store, handlers, **options)
         self._also_swept = application.settings.swept(application.queues, handlers)
         self._default_task = "(unknown)"  # so that names from payloads cannot displace real ones
+        self._checks_in_at_once = True
         self._application = application
         self._scheduler = scheduler
         self._scheduler_errors: list[Exception] = []
