@@ -154,6 +154,7 @@ class Dispatcher:
                     settings.concurrency,
                     {queue: each.activity for queue, each in self._claimers.by_queue.items()},
                     check_in=settings.check_in,
+                    at_once=settings._checks_in_at_once and not settings.burst,
                     sweep=self._sweeper.step if self._sweeper else None,
                     is_stuck=self._health.problem,
                     default_task=settings._default_task,

@@ -45,6 +45,7 @@ class Settings(Protocol):
     timeout_s: float | None
     worker_id: str
     check_in: bool
+    _checks_in_at_once: bool  # before the first claim
     _default_task: str  # the name in the statistics if a job's route has none
     sweep_s: float | None
     _also_swept: list[str]  # queues to sweep even if the worker does not serve them

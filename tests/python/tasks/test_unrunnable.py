@@ -6,9 +6,11 @@ from contextlib import closing
 
 import pytest
 
-from alkstore import RawJson, StopToken
+import alkstore
+from alkstore import RawJson
 from alkstore.tasks import App
 from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.workers import execute
 
 UNKNOWN = {"task": "added", "args": ["secret"]}
 REFUSED = {"task": "send", "kwargs": {"to": 1, "language": "secret"}}
@@ -90,19 +92,17 @@ def test_doctor_names_a_task_until_it_has_run_or_is_erased(engine_app, installed
 @pytest.mark.parametrize("scope", [None, "per_tenant", "shared"])
 def test_a_valid_job_gets_the_only_allowance(engine_app, clock, scope):
     engine_app.limit("default", rate=1, per_s=3600, **({scope: True} if scope else {}))
-    sent, stop = [], StopToken()
+    sent = []
 
     @engine_app.task(name="send")
     def record(to: int):
         sent.append(to)
-        if scope == "shared":  # a burst worker would wait for this limit's next allowance
-            stop.set()
 
     queue = engine_app.store.queue("default")
     queue = queue.tenant("acme") if scope else queue
     queue.enqueue_batch([UNKNOWN, REFUSED] * 20, priority=1)
     queue.enqueue({"task": "send", "args": [7]})
-    engine_app.worker(burst=True, concurrency=4, stop=stop).run()
+    engine_app.worker(burst=True, concurrency=4).run()
     queue.enqueue({"task": "send", "args": [8]})
     assert (sent, queue.claim_one("test")) == ([7], None)
 
@@ -115,3 +115,35 @@ def test_a_job_that_is_claimed_late_again_waits_longer(engine_app, clock):
         clock.advance(wait_s)
         engine_app.worker(burst=True, scheduler=False).run()
         assert queue.get_job(job_id).run_at == after(AHEAD_S + run_at)
+
+
+def findings(target, name):
+    with alkstore.open(target) as store:
+        view = "alkstore_doctor" if store._calls.SINGLE_WRITER else "alkstore.doctor"
+        return [r[0] for r in execute(store, f"SELECT detail FROM {view} WHERE finding = '{name}'")]
+
+
+def test_doctor_still_names_a_task_when_its_attempts_count(engine_app, installed_target, clock):
+    queue = engine_app.store.queue("default")
+    engine_app.task(send)
+    job_id = queue.enqueue(UNKNOWN)
+    for _ in range(9):
+        queue.claim_one("test").release()
+    for _ in range(2):
+        engine_app.worker(burst=True, scheduler=False).run()
+        clock.advance(3600)
+    job = queue.get_job(job_id)
+    [detail] = findings(installed_target, "unrunnable jobs")
+    assert (job.attempts - job.released, REASONS[0] in detail) == (1, True)
+
+
+def test_a_declined_job_that_succeeds_has_no_error(engine_app, clock):
+    queue = engine_app.store.queue("default")
+    engine_app.task(send)
+    engine_app.history("default", keep_s=600)
+    job_id = queue.enqueue(UNKNOWN)
+    engine_app.worker(burst=True).run()
+    clock.advance(5)
+    assert queue.claim_one("newer").ack()
+    status = queue.get_status(job_id)
+    assert (status.state, status.error, status.result_error) == ("succeeded", None, None)

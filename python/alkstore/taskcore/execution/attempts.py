@@ -82,6 +82,8 @@ def missing_handler(job: JobHandle[Any], reason: str) -> Snooze | Retry:
     if snooze := wait_for_deploy(job, reason):
         return snooze
     log.warning("job %d in queue %r: %s", job.id, job.queue, reason)
+    if not job._is_in_test:  # doctor goes on reporting an error that continues a decline's reason
+        reason += "; no other version has run the job"
     is_last = job.counted_attempt + 1 >= job.max_attempts
     return Retry(reason, _UNKNOWN_TASK_LAST_DELAY_S if is_last else _UNKNOWN_TASK_DELAY_S)
 

@@ -15,6 +15,7 @@ from alkstore.runner import lock_files, recovery
 from alkstore.tasks import App
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import Project
+from tests.python.helpers.workers import execute
 
 slow = pytest.mark.slow
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
@@ -273,3 +274,19 @@ def test_only_abandoned_files_are_deleted(sqlite_path, state):
 def test_a_directory_that_would_be_ignored_is_refused(sqlite_path, options):
     with pytest.raises(alkstore.InvalidOption, match="recovery_dir"):
         burst(sqlite_path, **options)
+
+
+def test_a_worker_checks_in_before_its_first_job(target, engine, silent):
+    """Otherwise doctor could not name a worker that this job kills."""
+    app, stop, seen = App(target), alkstore.StopToken(), []
+    view = {"sqlite": "alkstore_workers", "postgres": "alkstore.workers"}[engine]
+
+    @app.task(name="look")
+    def look():
+        stop.set()
+        seen.extend(map(tuple, execute(app.store, f"SELECT worker_id, handlers FROM {view}")))
+
+    with app.store:
+        look.enqueue()
+        app.worker(worker_id="w", concurrency=2, stop=stop).run()
+    assert seen == [("w", 2)]
