@@ -630,7 +630,7 @@ class Model(Streams):
         job.run_at, job.immediate, job.has_lapsed = self.now, True, False
         job.retry_error, job.last_error = job.last_error, None
         job.expires_at = job.unique_key = job.died_at = None
-        job.cancelling = False
+        job.cancelling = job.blocked = False  # A debounced job can expire while it is blocked.
         self.add_live(job)
         self.update_parent(job)
         if parent := self.parent_of(id):
