@@ -1546,6 +1546,41 @@ CREATE FUNCTION alkstore._cut(error text) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT left(error, 65536) $$;
 
+CREATE FUNCTION alkstore._decline(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  claimed_s bigint;
+  created timestamptz;
+  charged text[];
+  owners text[];  -- the queues whose advisory locks guard those rows
+  reason text := alkstore._cut(error);
+BEGIN
+  SELECT date_part('epoch', j.claimed_at)::bigint, j.created_at INTO claimed_s, created FROM alkstore._job j WHERE j.id = _decline.job_id;
+  -- Only a limit's latest charge can be undone, and the charges of one second are interchangeable. Refunding an earlier second
+  -- would add its allowance to a later one.
+  SELECT array_agg(l.queue), array_agg(CASE l.queue WHEN _decline.queue THEN l.queue ELSE alkstore._base_queue(_decline.queue) END)
+  INTO charged, owners
+  FROM alkstore._queue_limit l
+  WHERE l.queue IN (_decline.queue, alkstore._shared_name(_decline.queue)) AND (l.next_tick - l.per_s) / l.rate = claimed_s;
+  IF charged IS NOT NULL THEN
+    IF NOT (SELECT bool_and(alkstore._take_turn(o.name, false)) FROM unnest(owners) o (name)) THEN
+      RETURN 'locked';
+    END IF;
+    UPDATE alkstore._queue_limit l SET next_tick = l.next_tick - l.per_s, reopens_at = least(l.reopens_at, claimed_s)
+    WHERE l.queue = ANY (charged) AND (l.next_tick - l.per_s) / l.rate = claimed_s;
+    PERFORM alkstore._wake(o.name) FROM unnest(owners) o (name);  -- any tenant may use a shared allowance
+  END IF;
+  UPDATE alkstore._job j SET retry_error = coalesce(reason, j.retry_error), tracked = true WHERE j.id = _decline.job_id;
+  DELETE FROM alkstore._status s  -- an ID can repeat (core/sequences.sql)
+  WHERE s.job_id = _decline.job_id AND (s.state IS NOT NULL OR s.queue <> _decline.queue);
+  INSERT INTO alkstore._status (job_id, created_at, queue, attempt, result_error)
+  VALUES (_decline.job_id, created, _decline.queue, -_decline.attempt, reason)
+  ON CONFLICT ON CONSTRAINT _status_pkey DO UPDATE SET attempt = excluded.attempt, result = NULL, result_error = excluded.result_error;
+  PERFORM alkstore._release(queue, job_id, attempt, delay_s, '-infinity');
+  RETURN 'accepted';
+END $$;
+
 CREATE FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigint[], n bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
@@ -1619,6 +1654,7 @@ BEGIN
   RETURN QUERY TABLE alkstore._doctor_claims;
   RETURN QUERY TABLE alkstore._doctor_history;
   RETURN QUERY TABLE alkstore._doctor_batches;
+  RETURN QUERY TABLE alkstore._doctor_declined;
   RETURN QUERY SELECT * FROM alkstore._doctor_sequences(highest_job_id);
 END $$;
 
@@ -3387,7 +3423,9 @@ BEGIN
   -- An ID can repeat if the sequence was behind (core/sequences.sql). That must not keep the job from ending.
   INSERT INTO alkstore._attempt (job_id, attempt, run_at, claimed_at, ended_at, prune_at, queue, outcome, worker_id, error, payload)
   SELECT
-    j.id, j.attempts, j.run_at, j.claimed_at, CASE WHEN j.claim_expires_at < valid_at THEN j.claim_expires_at ELSE moment END,
+    j.id, j.attempts, j.run_at, j.claimed_at,
+    -- end_claims can move the deadline to the second before the claim.
+    CASE WHEN j.claim_expires_at < valid_at THEN least(greatest(j.claim_expires_at, j.claimed_at), moment) ELSE moment END,
     kept_until, j.queue, CASE WHEN j.claim_expires_at < valid_at THEN 'lapsed' ELSE _record_attempts.outcome END, j.worker_id,
     _record_attempts.error, CASE WHEN _record_attempts.outcome IN ('done', 'cancelled') THEN j.payload END
   FROM alkstore._job j WHERE j.id = ANY (job_ids) AND j.claim_expires_at IS NOT NULL
@@ -3738,7 +3776,7 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('producer', '{enqueue, enqueue_batch, replace_job, debounce, add_children, child_jobs, get_batch, get_parent,
       outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
     ('application', '{enqueue, enqueue_batch, cancel, cancel_batch, get_batch, get_status, payload_limit}'::text[]),
-    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, claim_with_capacity,
+    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, claim_with_capacity,
       claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired, child_jobs,
       get_batch, get_parent, get_status, set_progress, set_result, get_child_results, get_history, is_notice,
       queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim, outbox_claim_with_capacity,
@@ -4092,7 +4130,10 @@ BEGIN
   PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
     SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
-    WHERE (a.worker_id > '' AND a.minute <= last_over)
+    WHERE (a.worker_id > '' AND a.minute <= last_over AND (
+        a.seen_at IS NULL OR a.minute < day_ago OR EXISTS (
+          SELECT FROM alkstore._activity l
+          WHERE l.worker_id = a.worker_id AND (l.minute, l.queue) > (a.minute, a.queue) AND (l.minute > a.minute OR l.seen_at IS NOT NULL))))
       OR (a.worker_id = '' AND a.minute > 'epoch' AND a.minute < day_ago)
     FOR UPDATE SKIP LOCKED
   ), gone AS (
@@ -5123,8 +5164,11 @@ DECLARE
 BEGIN
   worker_id := alkstore._check_name('worker_id', worker_id);
   -- Clear every row in the 30-second window of the workers view. If the previous minute's row were left, the view would show it.
+  -- Earlier check-ins of the same minutes are cleared too, or doctor would take the worker for a silent one.
   UPDATE alkstore._activity a SET seen_at = NULL, handlers = NULL, busy = NULL
-  WHERE a.worker_id = check_out.worker_id AND a.seen_at BETWEEN moment - interval '30 seconds' AND moment;
+  WHERE a.worker_id = check_out.worker_id AND a.seen_at BETWEEN date_trunc('minute', moment - interval '30 seconds') AND moment
+    AND EXISTS (
+      SELECT FROM alkstore._activity l WHERE l.worker_id = check_out.worker_id AND l.seen_at BETWEEN moment - interval '30 seconds' AND moment);
   RETURN FOUND;
 END $$;
 
@@ -5417,6 +5461,59 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.discard(queue, job_id) FROM alkstore.dead_jobs WHERE last_error LIKE ''TimeoutError%'';';
+
+CREATE FUNCTION alkstore.end_claims(queue text, worker_id text, job_id bigint DEFAULT NULL::bigint, attempt bigint DEFAULT NULL::bigint) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  deadline timestamptz := moment - interval '1 second';
+  prefix text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
+  ids bigint[] := ARRAY[job_id];
+  names text[];
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  IF job_id IS NULL THEN
+    ids := ARRAY(
+      SELECT j.id FROM alkstore._job j
+      WHERE j.queue = end_claims.queue AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id
+      UNION ALL
+      SELECT j.id FROM alkstore._job j
+      WHERE j.queue >= prefix AND j.queue < bound AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id);
+  END IF;
+  queue := alkstore._pin_shard(queue);
+  WITH ended AS (
+    UPDATE alkstore._job j SET claim_expires_at = deadline, due_at = moment
+    WHERE j.id = ANY (ARRAY(
+      SELECT c.id FROM alkstore._job c
+      WHERE c.id = ANY (ids) AND end_claims.queue IN (c.queue, split_part(c.queue, '/tenant=', 1))
+        AND c.worker_id = end_claims.worker_id AND c.attempts = coalesce(attempt, c.attempts) AND c.claim_expires_at >= moment
+      ORDER BY c.id
+      FOR NO KEY UPDATE SKIP LOCKED))
+    RETURNING j.queue)
+  SELECT coalesce(array_agg(e.queue), '{}') INTO names FROM ended e;
+  PERFORM alkstore._wake_freed(q.name) FROM (SELECT DISTINCT unnest(names)) q (name);
+  RETURN cardinality(names)::bigint;
+END $$;
+
+COMMENT ON FUNCTION alkstore.end_claims(queue text, worker_id text, job_id bigint, attempt bigint) IS 'Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The attempts count toward
+`max_attempts`. If the worker is still alive, its jobs may run twice at the same time.
+
+- `queue`: the queue name. The call includes the queue''s tenants.
+- `worker_id`: the ID under which the worker claimed the jobs.
+- `job_id`, `attempt`: end only the claims with these values, for example if several processes share the worker ID.
+
+Returns the number of claims that it ended. Jobs that another transaction has locked are skipped.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.end_claims(''emails'', ''worker-1'');';
 
 CREATE FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint DEFAULT NULL::bigint, run_at timestamp with time zone DEFAULT NULL::timestamp with time zone, priority bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS bigint
     LANGUAGE plpgsql SECURITY DEFINER
@@ -6411,10 +6508,10 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `heartbeat`,
-`ack`, `ack_batch`, `retry`, `release`, `fail`, `claim_with_capacity`, `claim_with_key_prefetch`, `settle_batch`,
-`find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `get_batch`, `get_parent`, `get_status`,
-`set_progress`, `set_result`, `get_child_results`, `get_history`, `is_notice`, `active_tenants`, `get_job`,
-`outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`, `outbox_get_job`,
+`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `claim_with_capacity`, `claim_with_key_prefetch`,
+`settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `get_batch`, `get_parent`,
+`get_status`, `set_progress`, `set_result`, `get_child_results`, `get_history`, `is_notice`, `active_tenants`,
+`get_job`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`, `outbox_get_job`,
 `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
 `save_offset`, `trim_stream`, `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`, `queue_settings`,
 `limits`, `limit_usage` and `shared_limits`. Only the owner of the schema can call this function.
@@ -7986,18 +8083,18 @@ BEGIN
       FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       WHERE u.position IN (SELECT unnest(others))
     LOOP
-      IF item.outcome <> ALL ('{ack,retry,fail,release,heartbeat}') THEN
-        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release or heartbeat'
+      IF item.outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
+        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
           USING ERRCODE = 'AK003', HINT = format('The value is %L.', item.outcome);
-      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail') THEN
-        RAISE EXCEPTION 'invalid_option: an error applies only to retry and fail'
+      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail', 'decline') THEN
+        RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
           USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release') THEN
-        RAISE EXCEPTION 'invalid_option: a delay applies only to retry and release'
+      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release', 'decline') THEN
+        RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
           USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
       END IF;
       -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
-      valid_at := CASE item.outcome WHEN 'release' THEN '-infinity' ELSE moment END;
+      valid_at := CASE WHEN item.outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
       SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
       WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
       FOR NO KEY UPDATE SKIP LOCKED;
@@ -8005,6 +8102,8 @@ BEGIN
         PERFORM FROM alkstore._job j
         WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
         results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
+      ELSIF item.outcome = 'decline' THEN
+        results[item.position] := alkstore._decline(queue, item.job_id, item.attempt, item.error, item.delay_s);
       ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
         THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
       THEN
@@ -8030,8 +8129,9 @@ locked, so one such job delays no other.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
 - `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
   whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
-- `errors`: the `error` of each `retry` and `fail`, and NULL for other outcomes.
-- `delays_s`: the `delay_s` of each `retry` and `release`, and NULL for other outcomes.
+  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `doctor`.
+- `errors`: the `error` of each `retry`, `fail` and `decline`, and NULL for other outcomes.
+- `delays_s`: the `delay_s` of each `retry`, `release` and `decline`, and NULL for other outcomes.
 
 Returns one `settled_job` row for each claim, in the order given.
 
@@ -8385,6 +8485,23 @@ UNION ALL
           WHERE (marked_at < (clock.now - '00:01:00'::interval))
           ORDER BY (split_part(queue, '/tenant='::text, 1)), job_id) m;
 
+CREATE TABLE alkstore._status (
+    job_id bigint NOT NULL,
+    created_at timestamp with time zone NOT NULL,
+    queue text NOT NULL COLLATE pg_catalog."C",
+    attempt bigint,
+    state text COLLATE pg_catalog."C",
+    run_at timestamp with time zone,
+    started_at timestamp with time zone,
+    ended_at timestamp with time zone,
+    prune_at timestamp with time zone,
+    parent_id bigint,
+    progress json,
+    result json,
+    result_error text COLLATE pg_catalog."C"
+)
+WITH (autovacuum_vacuum_scale_factor='0.01');
+
 CREATE VIEW alkstore._doctor_claims AS
  WITH clock AS (
          SELECT alkstore._now() AS now
@@ -8396,9 +8513,16 @@ CREATE VIEW alkstore._doctor_claims AS
             condition,
             claimed_at,
             retry_error,
+            claim_expires_at,
             (attempts - released) AS times
            FROM alkstore.jobs j
           WHERE (state = 'processing'::text)
+        ), last_check_in AS MATERIALIZED (
+         SELECT DISTINCT ON (worker_id) worker_id,
+            seen_at
+           FROM alkstore._activity a
+          WHERE (worker_id > ''::text)
+          ORDER BY worker_id, minute DESC, seen_at DESC NULLS LAST
         )
  SELECT severity,
     finding,
@@ -8417,11 +8541,13 @@ CREATE VIEW alkstore._doctor_claims AS
             NULL::timestamp with time zone AS since,
             format('job %s was claimed %s times with no result and may be crashing its worker (last claimed by %s)'::text, job_id, times, worker_id) AS detail
            FROM claim c
-          WHERE ((retry_error IS NULL) AND (times >
+          WHERE ((times >
                 CASE condition
                     WHEN 'lapsed'::text THEN 1
                     ELSE 2
-                END) AND ( SELECT lapsed
+                END) AND (NULLIF(retry_error, ( SELECT result_error
+                   FROM alkstore._status s
+                  WHERE (job_id = job_id))) IS NULL) AND ( SELECT lapsed
                    FROM alkstore._job j
                   WHERE (id = job_id)))
           ORDER BY base, times DESC, job_id)
@@ -8435,24 +8561,52 @@ CREATE VIEW alkstore._doctor_claims AS
            FROM claim c,
             clock
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
-          ORDER BY base, claimed_at, job_id)) w;
+          ORDER BY base, claimed_at, job_id)) w
+UNION ALL
+ SELECT 'warning'::text AS severity,
+    'silent worker'::text AS finding,
+    worker_id AS subject,
+    GREATEST(seen_at, claimed_at) AS since,
+    ((('silent: the worker holds '::text || jobs) ||
+        CASE jobs
+            WHEN 1 THEN ' job'::text
+            ELSE ' jobs'::text
+        END) || ', but has stopped checking in'::text) AS detail,
+    'SELECT * FROM %1$jobs WHERE worker_id = %2$s;  -- if it is dead, run alkstore end-claims, or: DO $claims$ DECLARE q text; BEGIN FOR q IN SELECT DISTINCT queue FROM %1$jobs WHERE worker_id = %2$s LOOP PERFORM %1$end_claims(q, %2$s); END LOOP; END $claims$;'::text AS remedy
+   FROM (( SELECT c_1.worker_id,
+            count(*) AS jobs,
+            max(c_1.claimed_at) AS claimed_at
+           FROM claim c_1,
+            clock clock_1
+          WHERE (c_1.claim_expires_at >= clock_1.now)
+          GROUP BY c_1.worker_id) c
+     JOIN last_check_in l ON ((worker_id = worker_id))),
+    clock
+  WHERE ((seen_at IS NOT NULL) AND (GREATEST(seen_at, claimed_at) < (clock.now - '00:00:45'::interval)));
 
-CREATE TABLE alkstore._status (
-    job_id bigint NOT NULL,
-    created_at timestamp with time zone NOT NULL,
-    queue text NOT NULL COLLATE pg_catalog."C",
-    attempt bigint,
-    state text COLLATE pg_catalog."C",
-    run_at timestamp with time zone,
-    started_at timestamp with time zone,
-    ended_at timestamp with time zone,
-    prune_at timestamp with time zone,
-    parent_id bigint,
-    progress json,
-    result json,
-    result_error text COLLATE pg_catalog."C"
-)
-WITH (autovacuum_vacuum_scale_factor='0.01');
+CREATE VIEW alkstore._doctor_declined AS
+ SELECT 'warning'::text AS severity,
+    'unrunnable jobs'::text AS finding,
+    base AS subject,
+    NULL::timestamp with time zone AS since,
+    ((('workers declined '::text || sum(jobs)) ||
+        CASE sum(jobs)
+            WHEN 1 THEN ' job'::text
+            ELSE ' jobs'::text
+        END) || COALESCE((': '::text || string_agg(reason, '; '::text ORDER BY place) FILTER (WHERE (place <= 5))), ''::text)) AS detail,
+    'SELECT job_id, task, retry_error FROM %1$live_job_details WHERE queue = %2$s AND released > 0;  -- deploy a worker that can run them'::text AS remedy
+   FROM ( SELECT base,
+            reason,
+            count(*) AS jobs,
+            row_number() OVER (PARTITION BY base ORDER BY (count(*)) DESC, reason NULLS FIRST) AS place
+           FROM ( SELECT split_part(queue, '/tenant='::text, 1) AS base,
+                    "left"(retry_error, 200) AS reason
+                   FROM alkstore._job j
+                  WHERE (tracked AND (released > 0) AND (worker_id IS NULL) AND ( SELECT ((attempt = (- attempts)) OR starts_with(retry_error, (result_error || ';'::text)))
+                           FROM alkstore._status s
+                          WHERE (job_id = id)))) d
+          GROUP BY base, reason) r
+  GROUP BY base;
 
 CREATE VIEW alkstore._doctor_history AS
  WITH RECURSIVE oldest(queue, prune_at) AS (
@@ -8535,7 +8689,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -9244,6 +9398,10 @@ CREATE VIEW alkstore._doctor_queues AS
                     WHEN 'lapsed'::text THEN worker_id
                     ELSE NULL::text
                 END AS lost_worker,
+                CASE condition
+                    WHEN 'processing'::text THEN worker_id
+                    ELSE NULL::text
+                END AS busy_worker,
             count(*) FILTER (WHERE (condition = ANY (ARRAY['ready'::text, 'lapsed'::text]))) AS claimable,
             min(
                 CASE condition
@@ -9260,6 +9418,10 @@ CREATE VIEW alkstore._doctor_queues AS
           GROUP BY queue,
                 CASE condition
                     WHEN 'lapsed'::text THEN worker_id
+                    ELSE NULL::text
+                END,
+                CASE condition
+                    WHEN 'processing'::text THEN worker_id
                     ELSE NULL::text
                 END
         ), live AS (
@@ -9322,6 +9484,16 @@ CREATE VIEW alkstore._doctor_queues AS
                 END AS state
            FROM live l
           WHERE (claimable > (0)::numeric)
+        ), served AS (
+         SELECT queue,
+            bool_or(((busy = 0) AND (NOT (worker_id IN ( SELECT busy_worker
+                   FROM work k
+                  WHERE (processing > 0)))))) AS has_idle
+           FROM ( SELECT w_1.queue,
+                    w_1.worker_id,
+                    max(w_1.busy) OVER (PARTITION BY w_1.worker_id) AS busy
+                   FROM alkstore.workers w_1) w
+          GROUP BY queue
         ), behind AS (
          SELECT DISTINCT ON (base, state) queue,
             since,
@@ -9329,13 +9501,15 @@ CREATE VIEW alkstore._doctor_queues AS
             has_tenants,
             claimable,
             (state = 'held by limit shared'::text) AS shared,
+            (queue IS NOT NULL) AS is_served,
+            has_idle,
             replace(replace(state, ' tenant'::text, ''::text), ' shared'::text, ''::text) AS finding,
             ((claimable ||
                 CASE claimable
                     WHEN 1 THEN ' job is'::text
                     ELSE ' jobs are'::text
                 END) || ' ready to run'::text) AS detail
-           FROM ( SELECT b_1.base,
+           FROM (( SELECT b_1.base,
                     b_1.state,
                         CASE
                             WHEN (b_1.state = ANY (ARRAY['paused tenant'::text, 'held by limit'::text])) THEN b_1.queue
@@ -9349,7 +9523,8 @@ CREATE VIEW alkstore._doctor_queues AS
                         CASE
                             WHEN (b_1.state = ANY (ARRAY['paused tenant'::text, 'held by limit'::text])) THEN b_1.queue
                             ELSE b_1.base
-                        END) b,
+                        END) b
+             LEFT JOIN served s ON ((queue = base))),
             clock c
           WHERE (since < (now - '00:01:00'::interval))
           ORDER BY base, state, since, queue
@@ -9398,18 +9573,26 @@ CREATE VIEW alkstore._doctor_queues AS
    FROM behind b
   WHERE (finding = 'no worker'::text)
 UNION ALL
- SELECT 'warning'::text AS severity,
+ SELECT
+        CASE
+            WHEN (waits > '00:05:00'::interval) THEN 'warning'::text
+            ELSE 'notice'::text
+        END AS severity,
     finding,
     queue AS subject,
     since,
     ('behind: '::text || detail) AS detail,
-    ('SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'::text ||
+    (('SELECT * FROM %1$activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- '::text ||
+        CASE
+            WHEN has_idle THEN 'a worker is idle, so read its log, and look for an open transaction that has locked these jobs'::text
+            ELSE 'add workers, or make the handler faster'::text
+        END) ||
         CASE
             WHEN has_tenants THEN '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants'::text
             ELSE ''::text
         END) AS remedy
    FROM behind b
-  WHERE ((finding = 'falls behind'::text) AND (waits > '00:05:00'::interval) AND (NOT (queue IN ( SELECT base
+  WHERE ((finding = 'falls behind'::text) AND (has_idle OR (waits > '00:05:00'::interval)) AND (NOT (queue IN ( SELECT base
            FROM flood f))))
 UNION ALL
  SELECT 'warning'::text AS severity,
@@ -9462,7 +9645,7 @@ UNION ALL
         END) || ');'::text) AS remedy
    FROM (behind b
      JOIN held h ON (((queue = queue) AND (shared = shared))))
-  WHERE ((finding = 'held by limit'::text) AND (waits > '00:05:00'::interval))
+  WHERE ((finding = 'held by limit'::text) AND (is_served OR (waits > '00:05:00'::interval)))
 UNION ALL
  SELECT 'notice'::text AS severity,
     finding,
@@ -9471,7 +9654,7 @@ UNION ALL
     ('waiting in a paused queue: '::text || detail) AS detail,
     'SELECT %1$resume(%2$s);'::text AS remedy
    FROM behind b
-  WHERE ((finding = 'paused'::text) AND (waits > '01:00:00'::interval))
+  WHERE ((finding = 'paused'::text) AND (is_served OR (waits > '01:00:00'::interval)))
 UNION ALL
  SELECT 'warning'::text AS severity,
     'lost workers'::text AS finding,
@@ -10345,7 +10528,7 @@ CREATE VIEW alkstore.doctor AS
                     WHEN starts_with(subject, '__alkstore_outbox_'::text) THEN substr(subject, 19)
                     ELSE subject
                 END AS name,
-            (subject ~ '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff\ufff9-\ufffb\U000e0001-\U000e007f]|[$]revive[$]'::text) AS needs_escapes) s)
+            (subject ~ '[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff\ufff9-\ufffb\U000e0001-\U000e007f]|[$](revive|claims)[$]'::text) AS needs_escapes) s)
      CROSS JOIN LATERAL ( SELECT ((''''::text || regexp_replace(encode(convert_to(subject, 'UTF8'::name), 'hex'::text), '..'::text, '\\x\&'::text, 'g'::text)) || ''''::text) AS subject,
             ((''''::text || regexp_replace(encode(convert_to(name, 'UTF8'::name), 'hex'::text), '..'::text, '\\x\&'::text, 'g'::text)) || ''''::text) AS name) escaped)
   ORDER BY (finding <> ALL (ARRAY['missing objects'::text, 'wrong clock'::text, 'old snapshot'::text, 'sequence behind'::text, 'blocked calls'::text, 'blocked stream'::text])), (array_position('{critical,warning,notice}'::text[], severity)), finding, subject;
@@ -11029,6 +11212,8 @@ REVOKE ALL ON FUNCTION alkstore._count_backlog(base text, moment timestamp with 
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._decline(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigint[], n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._delete_ended_batches(job_ids bigint[], n bigint) FROM PUBLIC;
@@ -11316,6 +11501,8 @@ REVOKE ALL ON FUNCTION alkstore.claim_with_key_prefetch(queue text, worker_id te
 REVOKE ALL ON FUNCTION alkstore.debounce(queue text, unique_key text, payload anycompatible, delay_s bigint, max_delay_s bigint, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, serial_key text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.discard(queue text, job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.end_claims(queue text, worker_id text, job_id bigint, attempt bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.enqueue(queue text, payload anycompatible, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint, unique_key text, serial_key text) FROM PUBLIC;
 

@@ -354,7 +354,7 @@ BEGIN
   INSERT INTO __alkstore_attempt(job_id, attempt, queue, outcome, worker_id, run_at, claimed_at, ended_at, prune_at, error, payload)
   SELECT
     j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
-    min(j.claim_expires_at, c.now), c.now + s.history_s, NEW.error,
+    min(max(j.claim_expires_at, j.claimed_at), c.now), c.now + s.history_s, NEW.error,
     iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
   FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
@@ -1598,7 +1598,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
-      AND (NEW.outcome = 'release' OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
+      AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
   INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
 END;
@@ -1608,12 +1608,12 @@ CREATE VIEW __alkstore_check_outcome(outcome, error, delay_s) AS SELECT NULL, NU
 CREATE TRIGGER __alkstore_check_outcome_call INSTEAD OF INSERT ON __alkstore_check_outcome
 BEGIN
   SELECT CASE
-    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'heartbeat') THEN
-      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release or heartbeat')
-    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail') THEN
-      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry and fail')
-    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release') THEN
-      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry and release')
+    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'decline', 'heartbeat') THEN
+      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat')
+    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry, fail and decline')
+    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry, release and decline')
   END;
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
 END;
@@ -1639,6 +1639,19 @@ END;
 CREATE TRIGGER __alkstore_settle_heartbeat INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'heartbeat'
 BEGIN
   INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+END;
+
+CREATE TRIGGER __alkstore_settle_decline INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'decline'
+BEGIN
+  UPDATE __alkstore_queue_limit SET next_tick = next_tick - per_s, reopens_at = min(reopens_at, (next_tick - per_s) / rate)
+  WHERE queue IN (NEW.queue, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)))
+    AND (next_tick - per_s) / rate = (SELECT claimed_at FROM __alkstore_job_2 WHERE id = NEW.job_id);
+  UPDATE __alkstore_job_2 SET retry_error = coalesce(
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
+  WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_save_status(id, queue, result_attempt, error) VALUES (NEW.job_id, NEW.queue, -NEW.attempt, substr(NEW.error, 1, 65536));
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
 END;
 
 CREATE VIEW alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -2146,6 +2159,21 @@ BEGIN
   INSERT INTO __alkstore_sweep_mark(queue, tenant)
   SELECT NEW.base, substr(NEW.queue, length(NEW.base || '/tenant=') + 1)
   WHERE NEW.queue <> NEW.base AND max(NEW.total_expired, NEW.total_pruned) = NEW.n;
+END;
+
+CREATE VIEW alkstore_end_claims(queue, worker_id, job_id, attempt) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_end_claims_call INSTEAD OF INSERT ON alkstore_end_claims
+BEGIN
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_job_2 SELECT j.* FROM (
+    SELECT NEW.job_id AS id UNION ALL
+    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+  CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
+  WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
+    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+  ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
+  SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;
 
 CREATE VIEW alkstore_next_due(queue, next_due) AS
@@ -3365,7 +3393,9 @@ BEGIN
   SELECT 0, queue, 0, done, retried, failed, waited, took FROM __alkstore_past_activity;
   DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
   DELETE FROM __alkstore_worker
-  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60;
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60
+    AND iif((worker_id, queue, seen_at) IN (
+      SELECT worker_id, queue, max(seen_at) FROM __alkstore_worker WHERE handlers >= 0 AND seen_at >= NEW.now - 86400 GROUP BY 1), 0, 1);
   INSERT INTO __alkstore_merge_tasks(now, n)
   SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
   INSERT INTO __alkstore_delete_sample(queue, sampled_at)
@@ -4260,7 +4290,7 @@ FROM json_each(
   "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
   "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt",
   "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
-  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_history",
+  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
   "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch",
   "__alkstore_end_child", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
   "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
@@ -4288,14 +4318,14 @@ FROM json_each(
   "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch",
   "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
   "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted",
-  "alkstore_discard", "alkstore_doctor", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar",
-  "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
-  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
-  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
-  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant", "alkstore_events",
+  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
+  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
+  "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks",
+  "alkstore_messages", "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
+  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
+  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
   "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
   "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
   "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
@@ -4324,8 +4354,8 @@ FROM json_each(
   "__alkstore_claim_with_key_prefetch_check", "__alkstore_count_deleted_call", "__alkstore_debounce_call",
   "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
   "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
-  "__alkstore_end_child_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
-  "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+  "__alkstore_end_child_call", "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
+  "__alkstore_enqueue_check", "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
   "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
   "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
@@ -4352,7 +4382,7 @@ FROM json_each(
   "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
   "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
   "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
-  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_fail",
+  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail",
   "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call",
   "__alkstore_start_deleting_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
   "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
@@ -4371,7 +4401,8 @@ CREATE VIEW __alkstore_doctor_job_groups AS
 SELECT
   queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
   min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
-  iif(lapsed AND retry_error IS NULL AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
+  iif(lapsed AND nullif(retry_error, (SELECT result_error FROM __alkstore_status WHERE id = job_id)) IS NULL
+    AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
 FROM (
   SELECT
     queue, worker_id, id AS job_id, claimed_at, claim_expires_at, expires_at, retry_error, lapsed, attempts - released AS claims,
@@ -4454,7 +4485,7 @@ behind AS MATERIALIZED (
 )
 SELECT
   CASE
-    WHEN finding IN ('held by limit', 'paused') THEN 'notice'
+    WHEN finding IN ('held by limit', 'paused') OR has_idle AND since >= now - 300 THEN 'notice'
     WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
     ELSE 'warning'
   END,
@@ -4476,7 +4507,8 @@ SELECT
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
-      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster'
+      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
+        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, or make the handler faster')
         || iif(has_tenants, '; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
@@ -4496,8 +4528,14 @@ FROM (
     WHEN shared THEN '__alkstore_shared_' || b.queue
     WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
     ELSE base || '/tenant='
-  END) behind, __alkstore_clock
-WHERE since < now - CASE finding WHEN 'no worker' THEN 60 WHEN 'paused' THEN 3600 ELSE 300 END
+  END) behind
+LEFT JOIN (
+  SELECT queue AS base, max(worker_id NOT IN (
+    SELECT worker_id FROM alkstore_workers WHERE busy UNION SELECT worker_id FROM work WHERE condition = 'processing')) AS has_idle
+  FROM alkstore_workers GROUP BY 1) USING (base), __alkstore_clock
+WHERE since < now - CASE
+  WHEN finding = 'no worker' OR has_idle OR has_idle = 0 AND finding <> 'falls behind' THEN 60
+  WHEN finding = 'paused' THEN 3600 ELSE 300 END
 UNION ALL
 SELECT
   'warning', 'unswept', base, NULL,
@@ -4562,6 +4600,19 @@ SELECT
   sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '<sweep>'
 FROM dead WHERE is_over GROUP BY queue;
 
+CREATE VIEW __alkstore_doctor_declined AS
+SELECT 'warning', 'unrunnable jobs', base, NULL,
+  'workers declined ' || sum(n) || iif(sum(n) = 1, ' job', ' jobs') || ifnull(': ' || group_concat(iif(place <= 5, reason, NULL), '; '), ''),
+  'SELECT job_id, task, retry_error FROM alkstore_live_job_details WHERE queue = %quoted AND released > 0;  -- deploy a worker that can run them'
+FROM (
+  SELECT *, count(*) AS n, row_number() OVER (PARTITION BY base ORDER BY count(*) DESC, reason) AS place
+  FROM (
+    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, substr(retry_error, 1, 200) AS reason FROM __alkstore_job_2 j
+    WHERE released AND worker_id IS NULL AND (
+      SELECT result_attempt = -j.attempts OR instr(retry_error, result_error || ';') = 1 FROM __alkstore_status WHERE id = j.id))
+  GROUP BY 1, 2)
+GROUP BY base;
+
 CREATE VIEW __alkstore_doctor_history(severity, finding, subject, since, detail, remedy) AS
 WITH
 recorded(queue) AS (
@@ -4624,6 +4675,17 @@ SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
   'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
 FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
+UNION ALL
+SELECT
+  'warning', 'silent worker', worker_id, max(seen_at, claimed) AS since,
+  'silent: the worker holds ' || n || iif(n = 1, ' job', ' jobs') || ', but has stopped checking in',
+  'SELECT *' || jobs || '  -- if it is dead, run alkstore end-claims, or: '
+    || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
+FROM (
+  SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
+WHERE since < now - 45
 UNION ALL
 SELECT
   'notice', 'idle consumer', stream, min(since),
@@ -4704,6 +4766,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
   UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_declined
   UNION ALL SELECT * FROM __alkstore_doctor_history
   UNION ALL SELECT * FROM __alkstore_doctor_batches
   UNION ALL SELECT * FROM __alkstore_doctor_schedules
