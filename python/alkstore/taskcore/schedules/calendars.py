@@ -15,7 +15,14 @@ from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 from ...calls.arguments import short_repr
 from ...calls.specs import CRON, MONTHS_OR_YEARS, invalid_spec
 from ...errors import InvalidOption, InvalidSpec
-from .cron_syntax import ALIASES, StoredExpression, normalize, step_warnings
+from .cron_syntax import (
+    ALIASES,
+    StoredExpression,
+    normalize,
+    step_warnings,
+    weekday_warnings,
+    zone_prefix_advice,
+)
 
 CatchUp: TypeAlias = Literal["all", "latest"]
 
@@ -118,7 +125,7 @@ class Cron:
         if first is None:
             raise _invalid(text, "never occurs. Check the day of the month, month and weekday.")
         if not isinstance(text, StoredExpression):
-            for warning in step_warnings(self.expression):
+            for warning in (*step_warnings(self.expression), *weekday_warnings(text)):
                 warnings.warn(warning, stacklevel=3)
 
     def __str__(self) -> str:
@@ -213,6 +220,8 @@ def validate_schedule(schedule: Schedule) -> Schedule:
     """Return the schedule, or raise InvalidSpec. This does not use the database."""
     if isinstance(schedule, Daily | Cron) or interval_s(schedule):
         return schedule
+    if advice := zone_prefix_advice(schedule):
+        raise _invalid(schedule, f"is not a valid schedule: {advice}")
     calendars = "For a calendar, pass Cron('30 7 * * 1-5', ZONE) or Daily('03:00', ZONE)."
     if _resembles_calendar(schedule):  # the advice about intervals would not help
         raise _invalid(schedule, f"is not an interval such as '@every 5m'. {calendars}")

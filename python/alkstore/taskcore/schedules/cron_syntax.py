@@ -30,6 +30,9 @@ _FULL_NAME = re.compile(
     re.IGNORECASE,
 )
 _RANGE_TO_SUNDAY = re.compile(r"\b(0*[1-7]|mon|tue|wed|thu|fri|sat)-(?:sun|0+)\b", re.IGNORECASE)
+_ZONE_PREFIX = re.compile(r"\s*((?:CRON_)?TZ)\s*=\s*(\S*)(.*)", re.IGNORECASE | re.DOTALL)
+_WEEKDAY_NUMBER = re.compile(r"(?<![/#0-9])[0-9]+")  # not a step, and not the 2 of `mon#2`
+_WEEKDAYS = ("sun", "mon", "tue", "wed", "thu", "fri", "sat", "sun")
 
 
 class _Field(NamedTuple):
@@ -58,6 +61,8 @@ def normalize(expression: object) -> str:
     """
     if not isinstance(expression, str) or len(expression) > _LONGEST_EXPRESSION:
         raise ValueError(f"expected a string of up to {_LONGEST_EXPRESSION} characters. {_ADVICE}")
+    if advice := zone_prefix_advice(expression):
+        raise ValueError(advice)
     for text in expression.split(" "):
         if not text.isascii():
             raise ValueError(f"{text!a} contains a character that is not ASCII. Type it again.")
@@ -79,6 +84,18 @@ def normalize(expression: object) -> str:
     return " ".join(normalized)
 
 
+def zone_prefix_advice(expression: object) -> str | None:
+    """Explain how to write an expression that starts with a time zone, as in a crontab."""
+    if not (isinstance(expression, str) and (found := _ZONE_PREFIX.match(expression))):
+        return None
+    zone, fields = found[2].strip("'\""), found[3].strip()
+    problem = f"the prefix {found[1]}= is not supported."
+    if fields.startswith("@every"):
+        return f"{problem} An interval has no time zone, so pass only {short_repr(fields)}."
+    call = f"Cron({short_repr(fields)}, {short_repr(zone)})"
+    return f"{problem} Pass the time zone as an argument: {call}."
+
+
 @lru_cache(1024)  # thousands of stored schedules share a few fields
 def _normalize_field(field: _Field, text: str) -> str | None:
     """Return the field in cronsim's syntax, or None if it is invalid."""
@@ -97,7 +114,20 @@ def _normalize_field(field: _Field, text: str) -> str | None:
 
 
 class StoredExpression(str):
-    """An expression from the database. Its author has already been warned about its steps."""
+    """An expression from the database. Its author has already been warned about it."""
+
+
+def weekday_warnings(written: str) -> Iterator[str]:
+    """Describe numbered weekdays beside a `?`, which suggests Quartz, where Sunday is 1."""
+    days = re.sub(r",\s+", ",", written).split()[-1]
+    numbers = [int(number) for number in _WEEKDAY_NUMBER.findall(days)]
+    # Quartz has no day 0, and 1-7 is every day in both.
+    if "?" in written and numbers and 0 not in numbers and days != "1-7":
+        yield (
+            f"cron expression {written!r}: the day of the week {numbers[0]} is "
+            f"{_WEEKDAYS[numbers[0]]!r} here, but {_WEEKDAYS[numbers[0] - 1]!r} in Quartz; use "
+            "names such as 'mon-fri', or replace '?' with '*' if 1 means Monday"
+        )
 
 
 def step_warnings(expression: str) -> Iterator[str]:

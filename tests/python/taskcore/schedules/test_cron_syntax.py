@@ -4,7 +4,7 @@ import pytest
 
 from alkstore import InvalidSpec
 from alkstore.taskcore.schedules import cron_syntax
-from alkstore.taskcore.schedules.calendars import Cron
+from alkstore.taskcore.schedules.calendars import Cron, validate_schedule
 
 
 @pytest.mark.parametrize(
@@ -65,3 +65,27 @@ def test_a_step_that_exceeds_its_field_causes_a_warning_where_it_is_written():
     assert "'@every 90m'" in minutes
     assert "'1-23/48' matches once every day" in hours
     assert "'@every 48h'" in hours
+
+
+@pytest.mark.parametrize("parse", [Cron, validate_schedule])
+@pytest.mark.parametrize(
+    ("text", "advice"),
+    [
+        ("CRON_TZ=Asia/Tokyo 0 9 * * *", "Cron('0 9 * * *', 'Asia/Tokyo')"),
+        (' TZ="UTC"\n@daily', "Cron('@daily', 'UTC')"),
+        ("TZ=UTC @every 5m", "pass only '@every 5m'"),
+    ],
+)
+def test_a_time_zone_prefix_is_named_as_the_cause(parse, text, advice):
+    with pytest.raises(InvalidSpec, match="TZ= is not supported") as caught:
+        parse(text)
+    assert advice in str(caught.value)
+
+
+@pytest.mark.parametrize("days", ["2-6", "2#1", "2L", "2, fri", "02-6/2"])
+def test_weekday_numbers_in_a_quartz_expression_cause_a_warning(days):
+    clear = ["mon#2", "fri-sun", "*/2", "0-4", "1-7", "*"]
+    with pytest.warns(UserWarning, match="2 is 'tue' here, but 'mon' in Quartz") as caught:
+        found = [Cron(f"0 0 9 ? * {each}") for each in (*clear, days)]
+    assert [each.filename for each in caught] == [__file__]
+    assert found[-1] == Cron(f"0 0 9 * * {days}")
