@@ -25,6 +25,7 @@ from .startup import ADDED, Startup
 log = logging.getLogger("alkstore")
 
 _CHECK_S = 15.0  # a third of the lease
+_CHECKS_PER_RENEWAL = 240  # announcements last a day, and are renewed hourly
 _LEAVE_TIMEOUT_S = 2.0  # an unresponsive database must not hold up the shutdown
 
 _Repairs = dict[object, Callable[[], None]]
@@ -56,6 +57,7 @@ class Restorer:
         self._pending: _Repairs = {}
         self._taken: set[str] = set()  # names that another kind of schedule has
         self._was_superseded = False
+        self._checks = 0
 
     def run(self, done: StopToken) -> None:
         while not done.wait(_CHECK_S) and self._startup.has_lease:
@@ -77,6 +79,10 @@ class Restorer:
         if not self._roster.renew() or not self._startup.reads_roster or self._stop.is_set():
             return
         self._roster.read()
+        self._checks += 1
+        if self._checks % _CHECKS_PER_RENEWAL == 0:
+            for item, value in self._startup.settings.items():
+                self._roster.prolong(item, value)
         repairs = self._setting_repairs() | self._schedule_repairs() | self._reports()
         for key, repair in repairs.items():
             if key in previous:

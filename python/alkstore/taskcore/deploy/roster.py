@@ -3,7 +3,7 @@
 Each worker holds `alkstore-app:APP:worker:ID`, whose owner sorts by the worker's start.
 `alkstore-app:APP:change:ITEM` announces that a worker, and not an operator, has stored a value.
 For a schedule, it only has to last until the running workers have read it. For a setting, it also
-informs the workers that a rollback starts later.
+informs later workers that no longer declare it, so the workers that do declare it renew it.
 """
 
 from __future__ import annotations
@@ -118,6 +118,10 @@ class Roster:
             ttl_s = _LASTING_ANNOUNCEMENT_S if lasts else _ANNOUNCEMENT_S
             self._store.acquire_lock(name, owner, ttl_s)
         self._announced[name] = owner
+
+    def prolong(self, item: object, value: object) -> None:
+        """Renew the announcement of a setting, unless another value has replaced it."""
+        self._store.renew_lock(self._announcement(item), digest(value), _LASTING_ANNOUNCEMENT_S)
 
     def is_announced(self, item: object, value: object) -> bool:
         """True if `value` is the last one that a worker has stored for `item`."""

@@ -57,6 +57,7 @@ class Startup:
         self._scheduler = scheduler
         self._firing = ["fire_schedules"] if burst else ["fire_schedules", "lead_schedules"]
         self._changes: list[Change] = []
+        self._unchanged: Declared = {}  # the declared settings that were already in effect
         self._stranded = StrandedSchedules(application, served)
         self.examined: frozenset[object] = frozenset()  # announcements of undeclared settings
 
@@ -104,9 +105,11 @@ class Startup:
                 for change in notices:
                     self._store(change._replace(value=change.stored, stored=change.value))
             raise
+        step(self._warn_of_overwriting, "cannot read the stored declarations")
         for change in self._changes:
             if change not in notices:
                 step(partial(self._store, change), f"cannot set {change.subject}")
+        step(self._announce_unchanged, "cannot register the worker")
         step(self._store_signal_notices, "cannot store the queue settings")
         step(self.report_undeclared_settings, "cannot read the stored declarations")
         if not stop.is_set():
@@ -212,8 +215,13 @@ class Startup:
             log.warning("%s", role.advice(problems, refused))
         self._changes = [change for change in changes if change not in refused]
         changed = {change.item for change in changes}
-        for (call, queue), limit in readable.items():
-            if call in LIMIT_VIEWS and limit != NO_LIMIT and (call, queue) not in changed:
+        self._unchanged = {
+            item: value
+            for item, value in readable.items()
+            if item not in changed and value not in (None, NO_LIMIT)
+        }
+        for (call, queue), limit in self._unchanged.items():
+            if call in LIMIT_VIEWS:
                 log.info("%s", describe_limit(call, queue, limit))
 
     def _scheduling_privileges(self) -> list[str]:
@@ -250,6 +258,28 @@ class Startup:
             self.roster.join(
                 digest((sorted(limits.items()), settings.summary())), self.stores_schedules
             )
+
+    def _warn_of_overwriting(self) -> None:
+        """Warn of each limit or history that has changed since a worker last stored it."""
+        suspects = {
+            change.item: change.value
+            for change in self._changes
+            if self.roster.is_replaced(change.item, change.stored)
+        }
+        # Read them again, because a worker that is starting too may just have stored them.
+        for change in differing(self.application.store, suspects):
+            log.warning(
+                "replacing %s with the declared %s; to keep an operator's value, change or delete "
+                "the declaration",
+                change._replace(value=change.stored),
+                change,
+            )
+
+    def _announce_unchanged(self) -> None:
+        """Let a later version notice that it has dropped a declaration, however old that is."""
+        for item, value in self._unchanged.items() if self.reads_roster else ():
+            if not self.roster.is_replaced(item, value):
+                self.roster.announce(item, value, lasts=True)
 
     def _store(self, change: Change) -> None:
         self.roster.announce(change.item, change.value, lasts=True)

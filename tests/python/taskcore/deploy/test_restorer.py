@@ -8,6 +8,7 @@ import pytest
 
 from alkstore import Busy, InvalidName, StopToken, Unavailable
 from alkstore.cli.main import main
+from alkstore.taskcore.deploy import restorer
 from alkstore.taskcore.deploy.restorer import Restorer
 from alkstore.taskcore.deploy.settings import stored_settings
 from alkstore.taskcore.deploy.startup import Startup
@@ -349,3 +350,34 @@ def test_a_new_name_takes_over_changed_schedules_and_removes_undeclared_ones(sto
     start(version(1, "django"))
     start(version(2), former_name="django")
     assert sorted(schedules(store)) == ["shop:only2", "shop:shared"]
+
+
+def test_a_declaration_that_is_deleted_long_after_it_was_stored_is_reported(
+    installed_target, version, clock, caplog, monkeypatch
+):
+    monkeypatch.setattr(restorer, "_CHECKS_PER_RENEWAL", 1)
+    start(version(1))
+    clock.advance(30 * 86400)
+    worker = start(version(1))
+    for _ in range(3):
+        clock.advance(80_000)
+        check(worker)
+    with closing(App(installed_target, name="shop")) as app:
+        app.task(lambda: None, name="plain")
+        app.limit("default", shared=True, concurrency=1)
+        start(app)
+    assert sorted(each.split("`")[1] for each in caplog.messages if "still applies" in each) == [
+        "alkstore dead-notice default --off",
+        "alkstore history default --off",
+        "alkstore limit default --remove",
+    ]
+
+
+def test_a_worker_warns_when_it_replaces_an_operators_value(store, version, clock, caplog):
+    start(version(1))
+    start(version(2))
+    store.queue("default").set_limit(concurrency=9)
+    start(version(2))
+    start(version(2))
+    [message] = caplog.messages
+    assert message.startswith("replacing set_limit('default', concurrency => 9) with the declared")
