@@ -284,7 +284,7 @@ async def async_task(token: str) -> int | None:
     return await run_async(Api(), token)
 
 
-@app.task(name=TICK, queue="slots", schedule="@every 1s", **TASK_OPTIONS)
+@app.task(name=TICK, queue="slots", schedule="@every 1s", overlap=False, **TASK_OPTIONS)
 def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
     """The audit reads the arguments, which identify the call that stored the schedule."""
     sync_task(TICK)

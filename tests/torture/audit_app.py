@@ -178,6 +178,8 @@ def check_batches(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 
 
 def check_serial_keys(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    for jobs in audit_schedules.runs_by_schedule(history):  # Their task has overlap=False.
+        yield from check_one_at_a_time(jobs, "scheduled", stats)
     for jobs in by_key(history, "serial_key", having="serial_key"):
         yield from check_one_at_a_time(jobs, "serial", stats)
         for earlier, later in combinations(jobs, 2):

@@ -8,12 +8,12 @@ from __future__ import annotations
 
 import json
 import math
-from collections import Counter
+from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
 
 from tests.torture.app_changes import Change
-from tests.torture.app_history import AppHistory
+from tests.torture.app_history import AppHistory, Job
 from tests.torture.app_tasks import DECLARED_SCHEDULE, TICK
 
 REQUIRED = ("runs of keyed schedules", "calls of resume_schedule", "calls of unschedule")
@@ -25,6 +25,13 @@ class Schedule:
     versions: dict[str | None, float] = field(default_factory=dict)
     paused: bool = False
     fired: Counter[int] = field(default_factory=Counter)
+
+
+def runs_by_schedule(history: AppHistory) -> list[list[Job]]:
+    groups = defaultdict(list)
+    for job in history.by_token.get(TICK, []):
+        groups[json.loads(str(job.changes[0].payload)).get("kwargs", {}).get("name")].append(job)
+    return list(groups.values())
 
 
 def check_schedules(history: AppHistory, stats: Counter[str]) -> Iterator[str]:

@@ -19,6 +19,7 @@ SIGNAL_QUEUE = "django_signals"
 
 # Serial keys
 DEBOUNCE_PREFIX = "debounce="
+OVERLAP_PREFIX = "overlap="  # starts the keys of a task with overlap=False
 
 # Locks
 SCHEDULER_LOCK = "__alkstore_scheduler"

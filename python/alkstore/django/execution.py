@@ -12,7 +12,14 @@ from django.conf import settings
 from django.utils import timezone, translation
 
 from ..calls.arguments import split_tenant
-from ..calls.reserved import ARGS_KEY, BACKEND_KEY, DEBOUNCE_PREFIX, KWARGS_KEY, TASK_KEY
+from ..calls.reserved import (
+    ARGS_KEY,
+    BACKEND_KEY,
+    DEBOUNCE_PREFIX,
+    KWARGS_KEY,
+    OVERLAP_PREFIX,
+    TASK_KEY,
+)
 from ..job import JobHandle, JobRecord
 from ..taskcore.declarations import call_signature
 from ..taskcore.execution.attempts import unknown_task, wait_for_deploy
@@ -44,13 +51,13 @@ def find_task(job: JobHandle[Any]) -> Any:
 def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
     """Return a copy of a task with the options of its job."""
     queue, tenant = split_tenant(job.queue)
-    is_debounced = (job.serial_key or "").startswith(DEBOUNCE_PREFIX)
+    is_implied = (job.serial_key or "").startswith((DEBOUNCE_PREFIX, OVERLAP_PREFIX))
     enqueued = {
         "queue_name": queue,
         "tenant": tenant,
         "priority": job.priority,
-        # The caller did not pass a debounce key, and it would conflict with another debounce_s.
-        "serial_key": None if is_debounced else job.serial_key,
+        # The caller did not pass such a key, and it would conflict with another debounce_s.
+        "serial_key": None if is_implied else job.serial_key,
         "max_attempts": job.max_attempts,
     }
     if job.payload.get(BACKEND_KEY) in list(task_backends):

@@ -41,7 +41,14 @@ from .producer import DjangoProducer
 from .routes import router
 from .signals import has_finished_receivers
 from .sqlite3.pool import close_idle
-from .tasks import backends, declared_settings, periodic_tasks, queue_settings, queues
+from .tasks import (
+    _reporting_late_schedules,
+    backends,
+    declared_settings,
+    periodic_tasks,
+    queue_settings,
+    queues,
+)
 from .unfinished import report_killed, wait_for_reports
 
 log = logging.getLogger("alkstore")
@@ -67,6 +74,7 @@ class Loader:
         with naming_grants(target, "alkstore", periodic_tasks(), limits, queue_settings()):
             opened = self._cleanup.enter_context(open(database))
         application = _describe(opened, self._options.queues)
+        self._cleanup.enter_context(_reporting_late_schedules())
         self._cleanup.callback(close_idle)
         self._cleanup.callback(wait_for_reports)
         return application._replace(database=display_name(database), limits=limits)

@@ -2,7 +2,9 @@
 
 from __future__ import annotations
 
-from collections.abc import Callable, Iterable, Mapping, Sequence
+import logging
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import fields, replace
 from functools import cache, partial
 from typing import Any, ParamSpec, Protocol, Self, TypeVar, overload
@@ -24,6 +26,7 @@ from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..taskcore.execution.middleware import TaskContext
 from ..taskcore.schedules.calendars import Cron, Daily, Schedule, validate_schedule
 from ..taskcore.schedules.keyed_schedules import TaskSchedule
+from ..taskcore.schedules.overlap import allows_overlap, with_serial_key
 from ..taskcore.schedules.schedule_rows import PeriodicTask
 from . import immediate, results
 from .backport import refuse_outdated
@@ -51,11 +54,14 @@ __all__ = [
     "task_options",
 ]
 
+log = logging.getLogger("alkstore")
+
 P = ParamSpec("P")
 R = TypeVar("R", covariant=True)
 H = TypeVar("H", bound=Callable[[DeadJob], object] | None)
 
 _schedules: dict[str, tuple[AlkstoreTask[..., Any], Schedule]] = {}  # by the task's name
+_running_workers: list[None] = []  # one item for each worker that has read `_schedules`
 _keeping: dict[str, AlkstoreTask[..., Any]] = {}  # those with keep_result=True, by name
 _escaped_limits: dict[str, object] = {}  # see Continuation.warned
 declared_settings = QueueSettings()  # holds the hook; the history is in Django's settings
@@ -77,6 +83,7 @@ def task_options(
     keep_result: bool | None = None,
     timeout_s: Duration | None = None,
     schedule: str | Cron | Daily | None = None,
+    overlap: bool | None = None,
     max_attempts: int | None = None,
     expires_s: Duration | None = None,
     visibility_timeout_s: Duration | None = None,
@@ -102,6 +109,9 @@ def task_options(
         timeout_s: How long an attempt may run. None uses the worker's `--timeout-s`.
         schedule: Also run the task periodically, without arguments. Pass an interval such as
             `"@every 5m"`, a `Cron` or a `Daily`.
+        overlap: False runs the task's jobs one at a time, and skips a scheduled run while
+            another is waiting. Each schedule from `schedule()` counts separately. The jobs
+            get a `serial_key`, so they cannot expire, be delayed or be parents.
         retry_on: An exception class, or a tuple of them. Any other exception moves the job to the
             dead-letter queue at once. Timeouts, crashes and `Retry` are still retried.
 
@@ -115,6 +125,7 @@ def task_options(
         "stored_name": name,
         "keep_result": check_keep_result(keep_result),
         "timeout_s": timeout_s,
+        "overlap": overlap,
         "max_attempts": max_attempts,
         "expires_s": expires_s,
         "visibility_timeout_s": visibility_timeout_s,
@@ -130,15 +141,24 @@ def task_options(
             immediate.connect()  # its package may have been imported after this module
             task = AlkstoreTask(**{each.name: getattr(task, each.name) for each in fields(Task)})
         declared: AlkstoreTask[..., Any] = replace(task, **given(options))
+        if not allows_overlap(declared.overlap):
+            with_serial_key(name_of(declared), {"expires_s": declared.expires_s})  # fail at import
         if declared.stored_name is not None:
             register_name(declared.stored_name, declared)
-        if name is not None and (inner := _schedules.pop(name_of(task), None)):
-            _schedules[name] = declared, inner[1]  # another task_options() declared the schedule
+        if (name, overlap) != (None, None) and (inner := _schedules.pop(name_of(task), None)):
+            _schedules[name_of(declared)] = declared, inner[1]  # from another task_options()
         if declared.keep_result:
             _keeping[name_of(declared)] = declared
         if schedule is not None:
             context = [None] if declared.takes_context else []
             check_periodic_call(name_of(declared), declared.func, *context)
+            if _running_workers and name_of(declared) not in _schedules:
+                log.warning(
+                    "the worker ignores the schedule of task %r, which was imported after it "
+                    "started: import %s in the tasks module of an installed app",
+                    name_of(declared),
+                    declared.func.__module__,
+                )
             _schedules[name_of(declared)] = declared, validate_schedule(schedule)
         return declared
 
@@ -264,10 +284,21 @@ def queues() -> list[str]:
 def periodic_tasks() -> list[PeriodicTask]:
     """Return the imported tasks that have a schedule and an alkstore backend."""
     return [
-        PeriodicTask.calling(name, schedule, producer.queue, producer._all_options())
+        PeriodicTask.calling(
+            name, schedule, producer.queue, producer._all_options(), task.overlap is not False
+        )
         for name, (task, schedule) in _schedules.items()
         if (producer := DjangoProducer(task)).is_stored
     ]
+
+
+@contextmanager
+def _reporting_late_schedules() -> Iterator[None]:
+    _running_workers.append(None)
+    try:
+        yield
+    finally:
+        _running_workers.pop()
 
 
 @takes_notices

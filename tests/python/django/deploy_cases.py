@@ -1,6 +1,7 @@
 """Deploys that change a task or ALKSTORE_NAME. test_deploys.py runs this in the example project."""
 
 import logging
+from contextlib import ExitStack
 from functools import wraps
 from importlib import import_module
 from unittest import mock
@@ -8,10 +9,10 @@ from unittest import mock
 from django.db import transaction
 from django.test import TransactionTestCase, override_settings
 
-from alkstore import StopToken
+from alkstore import InvalidOption, StopToken
 from alkstore.django import store
 from alkstore.django.framework import Task
-from alkstore.django.project import _describe
+from alkstore.django.project import Loader, _describe
 from alkstore.django.tasks import Cron, task_options
 from alkstore.taskcore.deploy.startup import Startup
 from alkstore.taskcore.schedules.keyed_schedules import KeyedSchedules
@@ -44,6 +45,12 @@ def greet(): ...
 def tidy(): ...
 
 
+@task_options(overlap=False)
+@task_options(name="poll", schedule=YEARLY)
+@task
+def poll(): ...
+
+
 def start():
     """Store the declarations as a worker does, and return its roster and warnings."""
     application = _describe(store, None)
@@ -59,6 +66,28 @@ def schedule_earlier(name, queue, key, *args):
 
 
 class Deploys(TransactionTestCase):
+    def test_jobs_of_a_task_without_overlap_run_one_at_a_time(self):
+        schedule_earlier("poll", "default", 1)
+        [message] = start()[1]
+        assert "do not have its overlap=False" in message
+        assert poll.repair_schedules() == 1
+        poll.schedule(2, YEARLY)
+        names = ["django:poll", "poll/1", "poll/2"]
+        ids = [store.trigger_schedule(name).job_id for name in names * 2]
+        poll.enqueue()
+        assert [job.id for job in store.queue("default").claim_batch("w", 9)] == ids[:3]
+        with self.assertRaisesMessage(InvalidOption, "overlap=False, which cannot be combined"):
+            task_options(expires_s=60)(poll)
+
+    def test_a_worker_reports_a_schedule_that_is_imported_too_late(self):
+        with mock.patch.dict("alkstore.django.tasks._schedules"), self.assertLogs("alkstore") as it:
+            with ExitStack() as running:
+                Loader(mock.Mock(queues=None), running)()
+                task_options(name="late", schedule=YEARLY)(task(tidy.func))
+            task_options(name="afterwards", schedule=YEARLY)(task(tidy.func))
+        [message] = it.output
+        assert "ignores the schedule of task 'late'" in message
+
     def test_stranded_schedules_are_reported_and_repaired(self):
         next_run_at = schedule_earlier("gone.report", "default/tenant=1", 1, 1, "short")
         schedule_earlier(report.module_path, "default/tenant=2", 2, 2)

@@ -537,6 +537,14 @@ def test_the_schedule_must_fire_once_for_each_time(script: Script) -> None:
     assert script.findings() == ["the schedule fired 2 times for 101"]
 
 
+def test_the_runs_of_a_schedule_must_not_overlap(script: Script) -> None:
+    for id in (1, 2):
+        script.now += 1
+        script.store(plan(TICK))
+        script.claim(id)
+    assert "scheduled job 2 was claimed before jobs [1] had ended" in script.findings()
+
+
 def test_unexpected_errors_and_exits_are_reported(script: Script) -> None:
     script.enqueue("a")
     script.retry(1, "KeyError: 1")

@@ -49,7 +49,7 @@ async def async_task(token: str) -> int | None:
     return await run_async(DjangoApi(), token)
 
 
-@task_options(name=TICK, schedule="@every 1s", **TASK_OPTIONS)
+@task_options(name=TICK, schedule="@every 1s", overlap=False, **TASK_OPTIONS)
 @task(queue_name="slots")
 def tick(name: str = DECLARED_SCHEDULE, version: str | None = None) -> None:
     run_sync(DjangoApi(), TICK)

@@ -65,6 +65,12 @@ class ScheduleRepair:
         self._new.text_of(str(old.key))  # a longer name leaves less room for the key
         payload = self._payload(old.payload, describe(old, stored))
         new = old._replace(owner=self._new.owner, task=task.name, payload=payload)
+        new = new.with_overlap(self._new.overlap)
+        if not self._new.overlap and "expires_s" in new.options:
+            raise InvalidOption(
+                f"invalid_option: schedule {old.name!r} has expires_s, which cannot be combined "
+                "with its task's overlap=False: store it again with schedule()"
+            )
         if old.is_left_behind(queue, task._definition.app_queues):
             tenant = split_tenant(old.queue)[1]
             new = new._replace(queue=queue_of(queue, tenant), has_own_queue=False)

@@ -17,6 +17,7 @@ from ...errors import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
 from ...store import StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS
 from .calendars import Cron, Daily, Schedule
+from .overlap import without_keys
 from .planning import schedule_arguments
 from .schedule_rows import Declaration, PeriodicTask, StoredSchedule, keyed_name, reading
 
@@ -65,16 +66,18 @@ class KeyedSchedules:
     has_own_queue: bool = False  # True if using() chose the queue
     former_owner: str | None = None  # its schedules in `app_queues` now belong to `owner`
     app_queues: Container[str] = ()
+    overlap: bool = True
 
     def set(
         self, key: ScheduleKey, when: Schedule, payload: dict[str, Any], options: Mapping[str, Any]
     ) -> Any:
         check_no_delay(options)
         check_size(payload)
+        options = without_keys(options)  # each schedule has its own, instead of the task's
         periodic = PeriodicTask(
             name=self.task, schedule=when, queue=self.queue, payload=payload, options=options
         )
-        task = Declaration.of(self.owner, periodic, self.text_of(key))
+        task = Declaration.of(self.owner, periodic, self.text_of(key)).with_overlap(self.overlap)
         return self._run(lambda: self._set(task._replace(has_own_queue=self.has_own_queue)))
 
     def remove(self, key: ScheduleKey) -> Any:

@@ -30,6 +30,7 @@ from ...errors import InvalidOption, InvalidSpec
 from ...store import Store
 from .calendars import Calendar, CatchUp, Cron, Daily, Schedule, validate_schedule, zone_of
 from .cron_syntax import StoredExpression
+from .overlap import with_schedule_keys
 
 _PAGE_SIZE = 500
 
@@ -47,10 +48,16 @@ class PeriodicTask:
 
     @classmethod
     def calling(
-        cls, name: str, schedule: Schedule, queue: str, options: Mapping[str, Any]
+        cls,
+        name: str,
+        schedule: Schedule,
+        queue: str,
+        options: Mapping[str, Any],
+        overlap: bool = True,
     ) -> PeriodicTask:
         """Return the declaration that calls the task `name` without arguments."""
         payload = {TASK_KEY: name, ARGS_KEY: [], KWARGS_KEY: {}}
+        options = with_schedule_keys(name, options, overlap)
         return cls(name=name, schedule=schedule, queue=queue, payload=payload, options=options)
 
 
@@ -82,6 +89,10 @@ class Declaration(NamedTuple):
         if self.base_queue == task_queue or self.has_own_queue:
             return False
         return self.has_own_queue is False or self.base_queue not in app_queues
+
+    def with_overlap(self, overlap: bool) -> Declaration:
+        """Make a schedule from `Task.schedule()` follow its task's `overlap`."""
+        return self._replace(options=with_schedule_keys(self.name, self.options, overlap))
 
     @classmethod
     def of(cls, owner: str, task: PeriodicTask, key: str | None = None) -> Declaration:
