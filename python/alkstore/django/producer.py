@@ -91,6 +91,7 @@ class DjangoProducer(Producer):
         definition = Declared(
             name=name_of(task),
             timeout_s=None if timeout_s is None else seconds("timeout_s", timeout_s),
+            overlap=not self.is_stored or getattr(task, "overlap", None) is not False,
             database=_STORES,
             middleware=(),  # _in_middleware applies it
             find_queue=lambda store, name: store.queue(name, **queue_options),

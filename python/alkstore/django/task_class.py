@@ -93,6 +93,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     _changes: Mapping[str, Any] = field(default_factory=dict, repr=False, compare=False)
     # For the task of a TaskResult, the options of its call that are known. A job stores only some.
     _known: tuple[str, ...] | None = field(default=None, repr=False, compare=False)
+    overlap: bool | None = None
+    """The option from `task_options()`."""
 
     def __post_init__(self) -> None:
         Task.__post_init__(self)

@@ -47,6 +47,7 @@ from ..taskcore.execution.attempts import current_job
 from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..taskcore.execution.middleware import Middleware, lifespan_function, validate_middleware
 from ..taskcore.schedules.calendars import Cron, Daily, validate_schedule
+from ..taskcore.schedules.overlap import allows_overlap
 from ..taskcore.schedules.schedule_rows import PeriodicTask
 from .arguments import Parameters, ReturnValue
 from .batches import PreparedCall
@@ -72,6 +73,7 @@ class TaskOptions(TypedDict, total=False):
     queue: str | None
     timeout_s: Duration | None
     schedule: str | Cron | Daily | None
+    overlap: bool | None
     retry_on: type[BaseException] | tuple[type[BaseException], ...] | None
     keep_result: bool | None
     max_attempts: int | None
@@ -199,6 +201,9 @@ class App:
                 queue needs `App.history()`. If the value cannot be stored, the job still succeeds.
             schedule: Also run the task periodically, without arguments. Pass an interval such as
                 `"@every 5m"`, a `Cron` or a `Daily`.
+            overlap: False runs the task's jobs one at a time, and skips a scheduled run while
+                another is waiting. Each schedule from `Task.schedule()` counts separately. The jobs
+                get a `serial_key`, so they cannot expire, be delayed or be parents.
 
         Raises:
             InvalidName: A name is invalid, or the app already has a task with this name.
@@ -467,6 +472,7 @@ class App:
             parameters,
             name=name,
             timeout_s=timeout_s,
+            overlap=allows_overlap(options.get("overlap")),
             database=self._database,
             middleware=self._middleware,
             find_queue=queue_finder(queue_options),
@@ -483,7 +489,9 @@ class App:
         if options.get("schedule") is not None:
             check_periodic_call(name, function)
             schedule = validate_schedule(options["schedule"])
-            self._periodic.append(PeriodicTask.calling(name, schedule, task.queue, declared))
+            self._periodic.append(
+                PeriodicTask.calling(name, schedule, task.queue, declared, definition.overlap)
+            )
         self._definitions[name] = definition
         self._tasks[name] = task
         if keep_result:

@@ -233,7 +233,8 @@ def _check_parent(task: Producer) -> None:
     _check_no_deduplication(task)
     delay_s = whole_seconds_or_none("delay_s", task._options.get("delay_s"))
     options = {**task._options, "delay_s": delay_s or None}
-    for name in ("delay_s", "run_at", "expires_s", "serial_key"):
+    options["overlap=False"] = None if task._definition.overlap else True
+    for name in ("overlap=False", "delay_s", "run_at", "expires_s", "serial_key"):
         if options.get(name) is not None:
             raise InvalidOption(
                 f"invalid_option: task {task.name!r} cannot have {name} as the parent of a batch: "

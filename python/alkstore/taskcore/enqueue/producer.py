@@ -47,6 +47,7 @@ from ..declarations import DEBOUNCE_OPTIONS, check_expiry, check_tenant_limit, q
 from ..execution.dead_jobs import mark_if_from_hook
 from ..execution.middleware import Middleware, TaskContext, applied, applied_async
 from ..schedules.keyed_schedules import KeyedSchedules
+from ..schedules.overlap import with_serial_key
 from . import debounce
 
 Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
@@ -72,6 +73,7 @@ class Declared:
 
     name: str
     timeout_s: float | None
+    overlap: bool = True
     database: Stores
     middleware: Sequence[Middleware]  # an App's own list, which can still grow
     find_queue: QueueFinder
@@ -127,6 +129,8 @@ class Producer:
         """The tenant from `using()` as a string, or None."""
         self._definition = definition
         self._find_queue = definition.find_tenant_queue if self.tenant else definition.find_queue
+        if not definition.overlap:
+            options = with_serial_key(self.name, options)
         self._options = options  # the keyword arguments of Queue.enqueue
         self._changes: Mapping[str, Any] = {}  # the arguments of using(), which prepare() keeps
         self._declared: Producer = self  # the task to which a prepared call applies them
@@ -203,6 +207,7 @@ class Producer:
             has_own_queue="queue" in self._changes or "queue_name" in self._changes,
             former_owner=self._definition.former_app_name,
             app_queues=self._definition.app_queues,
+            overlap=self._definition.overlap,
         )
 
     def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
