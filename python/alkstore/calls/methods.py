@@ -71,8 +71,12 @@ def call_method(describe: Callable[Concatenate[Any, P], Operation[T]]) -> CallMe
         bound = partial(describe, caller, *args, **kwargs)
         if kwargs.get("tx") is None:
             # A job may join the caller's transaction, by calling `bound` with a `tx`.
-            return getattr(caller, "_execute_without_tx", caller._store._execute)(bound)
-        return execute_in_tx(caller._store, bound)
+            result = getattr(caller, "_execute_without_tx", caller._store._execute)(bound)
+        else:
+            result = execute_in_tx(caller._store, bound)
+        if type(result) is CoroutineType:
+            result.__qualname__ = describe.__qualname__  # for Python's "never awaited" warning
+        return result
 
     @wraps(describe)
     def call_for_bool(caller: HasStore[Any], *args: P.args, **kwargs: P.kwargs) -> Any:

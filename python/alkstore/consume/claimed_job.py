@@ -38,6 +38,7 @@ class ClaimedJob:
     """
 
     on_end: Callable[[Any], None] | None = None  # of its route
+    has_logged_lock = False
 
     def __init__(
         self, job: JobHandle[Any], requested_at: float, activity: QueueActivity | None = None
@@ -145,6 +146,20 @@ def send_heartbeats(engine: Engine, session: Session, claims: Collection[Claimed
             claimed.lost = True
         else:
             claimed.heartbeat_at = time.monotonic() + min(1.0, claimed.visibility_s / 10)
+            if result == "locked":
+                _warn_of_lock(claimed)
+
+
+def _warn_of_lock(claimed: ClaimedJob) -> None:
+    """A short lock is harmless, and so is that of a transaction which has settled the job."""
+    is_late = claimed.deadline - time.monotonic() < claimed.visibility_s / 3
+    if is_late and not (claimed.has_logged_lock or claimed.job._is_settling):
+        claimed.has_logged_lock = True
+        log.warning(
+            "%s: an open transaction has locked the job and blocks its heartbeats, so the claim "
+            "may expire; make set_progress(tx=...) and similar calls just before the commit",
+            claimed,
+        )
 
 
 def to_handles(rows: Rows, store: CallExecutor[Tx]) -> list[JobHandle[Tx]]:

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import time
 from collections import deque
@@ -27,6 +28,8 @@ from .claimed_job import (
 )
 from .claimers import Claimers
 from .maintenance import Maintenance
+
+log = logging.getLogger("alkstore")
 
 
 def consume(
@@ -102,6 +105,12 @@ def _deliver(claimed: ClaimedJob, pid: int) -> Generator[JobHandle[Any], None, N
         if os.getpid() == pid:
             claimed.activity.busy -= 1
             claimed.record_outcome(call)
+            if claimed.job._was_rejected and time.monotonic() >= claimed.deadline:
+                log.warning(
+                    "%s outlasted its visibility timeout and lost its claim; consume() sends no "
+                    "heartbeats, so call job.heartbeat() or use a Worker",
+                    claimed,
+                )
 
 
 def _release(engine: Engine, session: Session, queue: str, claims: Collection[ClaimedJob]) -> None:

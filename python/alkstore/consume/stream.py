@@ -27,6 +27,10 @@ _SAVE_INTERVAL_S = 1.0  # how often the offset is saved while events keep arrivi
 # The delays between reads after a wake-up notification that brought no event. On PostgreSQL, an
 # event may not be readable until another transaction commits.
 _RECHECK_DELAYS_S = (0.05, 0.2, 1.0)
+# The body of a loop cannot commit while it waits for the next event.
+_COMMIT_ADVICE = (
+    "if the consume() loop has left a transaction open, commit it before the next iteration"
+)
 
 T = TypeVar("T")
 
@@ -87,6 +91,7 @@ class StreamConsumer:
         # True if the loop body saved `_saved` in a transaction that may still be open. If that
         # rolls back, every save fails, and reading restarts at the stored offset.
         self._uncommitted = False
+        self._has_logged_uncommitted = False
         self._delivery: Delivery | None = None
         self._redelivered: int | None = None  # the offset of the last event that was repeated
 
@@ -124,6 +129,8 @@ class StreamConsumer:
                     self._was_refused = is_refused
                     pause_s = self._backoff.next_s()
                     text = "stream %r: %s; trying again in %.1f s"
+                    if isinstance(error, Busy) and self._processed is not None:
+                        text += f"; {_COMMIT_ADVICE}"
                     self._log_throttled(text, self.stream, error, pause_s)
                     self._wakeup.wait(pause_s)
 
@@ -159,6 +166,8 @@ class StreamConsumer:
                 subscription.hand_off()
             elif self._save():
                 pause_s = next(recheck_delays, self._poll_s)
+                if self._uncommitted and pause_s >= self._poll_s:
+                    self._warn_if_uncommitted()
                 # Before a long wait, recreate the consumer in case it was unsubscribed. If it was,
                 # read again immediately.
                 if pause_s < self._poll_s or not self._subscribe():
@@ -223,6 +232,16 @@ class StreamConsumer:
                 raise
         self._uncommitted = True
         return True
+
+    def _warn_if_uncommitted(self) -> None:
+        """On PostgreSQL, an idle reader gets no error from the loop's open transaction."""
+        if self._has_logged_uncommitted:
+            return
+        unread = self._execute(self._calls.read_stream(self.stream, 1, consumer=self.consumer))
+        if unread and Event(*unread[0]).offset <= (self._saved or 0):
+            self._has_logged_uncommitted = True
+            text = "stream %r: consumer %r is idle, but its last save_offset has not committed; %s"
+            log.warning(text, self.stream, self.consumer, _COMMIT_ADVICE)
 
     def _prepare_redelivery(self, offset: int) -> None:
         """Repeat an event whose save_offset was false although no other reader has handled it."""

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import threading
 from contextvars import ContextVar
 from typing import Any
 
@@ -40,14 +41,19 @@ def current_job() -> JobHandle[Any]:
 
     Raises:
         RuntimeError: No task is running, for example because its function was called directly.
+            A thread that a task starts does not inherit the job, so pass it to the thread.
     """
     try:
         return _current_job.get()
     except LookupError:
-        raise RuntimeError(
-            "current_job() was called outside a running task: enqueue the task, and run it with a "
-            "worker or alkstore.testing.drain()"
-        ) from None
+        advice = "enqueue the task, and run it with a worker or alkstore.testing.drain()"
+        if threading.current_thread() is not threading.main_thread():
+            advice = (
+                "a thread does not inherit the job of the task that started it, so call "
+                "current_job() in the task and pass the job to the thread. If you called the "
+                f"task's function directly, {advice}"
+            )
+        raise RuntimeError(f"current_job() was called outside a running task: {advice}") from None
 
 
 def running_job() -> JobHandle[Any] | None:

@@ -18,8 +18,9 @@ from dataclasses import dataclass, field
 from functools import partial
 from typing import Any, TypeAlias
 
-from ...job import JobHandle
+from ...job import Fail, JobHandle, Retry, Snooze
 from ...loops import new_event_loop
+from .attempts import log
 
 
 @dataclass(frozen=True)
@@ -69,9 +70,36 @@ def is_async_middleware(middleware: Any) -> bool:
     return any(inspect.isasyncgenfunction(inspect.unwrap(each)) for each in functions)
 
 
+class _Suppressed:
+    """Records the last exception that reached a middleware, in case that suppresses it."""
+
+    kind: type[BaseException] | None = None
+    has_run_block = False
+
+    def record(self, kind: type[BaseException] | None, *_: object) -> None:
+        self.kind = kind or self.kind
+
+    def check(self, context: TaskContext) -> None:
+        """Call this when the outermost middleware has ended without an exception."""
+        kind, job = self.kind, context.job
+        if kind and not self.has_run_block:  # contextlib would say "generator didn't yield"
+            raise RuntimeError(
+                f"middleware suppressed the {kind.__name__} that later middleware raised before "
+                f"its yield, so task {context.task} cannot continue: re-raise the exception"
+            )
+        # `except Exception` also catches the exceptions with which a task chooses its outcome.
+        if kind and issubclass(kind, Snooze | Retry | Fail) and job and not job._is_settling:
+            message = (
+                "task %s (job %d): middleware suppressed %s, so the job counts as succeeded and "
+                "will not run again: re-raise Snooze, Retry and Fail in the middleware"
+            )
+            log.warning(message, context.task, job.id, kind.__name__)
+
+
 @contextmanager
 def applied(middleware: Iterable[Middleware], context: TaskContext) -> Iterator[None]:
     """Run the block inside each middleware. The first one is the outermost."""
+    suppressed = _Suppressed()
     with ExitStack() as stack:
         for each in middleware:
             manager = each(context)
@@ -80,7 +108,10 @@ def applied(middleware: Iterable[Middleware], context: TaskContext) -> Iterator[
             ):
                 manager = _in_own_loop(manager)
             stack.enter_context(manager)
+            stack.push(suppressed.record)
+        suppressed.has_run_block = True
         yield
+    suppressed.check(context)
 
 
 @asynccontextmanager
@@ -88,6 +119,7 @@ async def applied_async(
     middleware: Iterable[Middleware], context: TaskContext
 ) -> AsyncIterator[None]:
     """The version of `applied` for a block in an event loop."""
+    suppressed = _Suppressed()
     async with AsyncExitStack() as stack:
         for each in middleware:
             manager = each(context)
@@ -95,7 +127,10 @@ async def applied_async(
                 await stack.enter_async_context(manager)
             else:
                 stack.enter_context(manager)
+            stack.push(suppressed.record)
+        suppressed.has_run_block = True
         yield
+    suppressed.check(context)
 
 
 @contextmanager
