@@ -253,24 +253,18 @@ class Shop:
                 raise SystemExit("outbox: the worker exited unexpectedly")
 
     def recover_jobs(self) -> None:
-        """Retry the jobs of killed workers now, instead of waiting 300 seconds for their leases.
+        """End the claims of killed workers now, instead of waiting 300 seconds for them to expire.
 
         This is safe only if you know that the worker is dead, as this test does.
         """
-        claims = f"""
-            WHERE queue = '__alkstore_outbox_{self.name}' AND state = 'processing'
-              AND worker_id <> '{self.worker_id}'"""
         if self.target.startswith("postgres"):
-            sql = f"""
-                SELECT alkstore.retry(queue, job_id, attempts, 'the worker was killed', 0)
-                FROM alkstore.jobs {claims}"""
+            sql = "SELECT alkstore.end_claims(%s, %s)"
         else:
-            sql = f"""
-                INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s)
-                SELECT queue, job_id, attempts, 'the worker was killed', 0
-                FROM alkstore_jobs {claims}"""
+            sql = "INSERT INTO alkstore_end_claims(queue, worker_id) VALUES (?, ?)"
         with self.store.transaction() as tx:
-            tx.connection.execute(sql)
+            # The server may commit a worker's last claim after the kill, so repeat this for all.
+            for number in range(1, self.kills + 1):
+                tx.connection.execute(sql, (f"__alkstore_outbox_{self.name}", f"worker {number}"))
 
     def undelivered(self) -> list[alkstore.JobRecord]:
         """Return the messages that have not been acked yet."""

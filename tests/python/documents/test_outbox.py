@@ -52,7 +52,7 @@ def page(
 ) -> Iterator[ModuleType]:
     monkeypatch.setenv("no_proxy", "*")
     text = PAGE.replace(RECEIVER, f"http://127.0.0.1:{receiver.server_port}")
-    with loaded(text.replace("grant_viewer", ""), target) as page:  # only the SQL needs it
+    with loaded(text.replace("grant_operator", ""), target) as page:  # only for the command
         with page.engine.begin() as connection:
             connection.exec_driver_sql(ACCOUNT)
         yield page
@@ -93,9 +93,9 @@ def test_a_named_outbox_is_delivered(
 def test_sql_claims_a_message_and_retries_it_after_a_crash(
     store: alkstore.Store, engine: str, target: str
 ) -> None:
-    claimed, retried = run_sql_blocks(PAGE, engine, target)
+    claimed, ended = run_sql_blocks(PAGE.replace("grant_operator", ""), engine, target)
     if engine == "postgres":
-        assert (claimed, retried) == ([(1,), (QUEUE, 1, 1, {"to": 7})], [(True,)])
+        assert (claimed, ended) == ([(1,), (QUEUE, 1, 1, {"to": 7})], [(1,)])
     else:
         [job] = json.loads(claimed[0][0])
         assert (job["queue"], job["job_id"], job["attempt"]) == (QUEUE, 1, 1)
