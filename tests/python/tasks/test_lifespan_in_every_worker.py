@@ -59,7 +59,10 @@ def test_a_failed_background_task_stops_the_worker(kind, lifespan, notes, monkey
         use_async.enqueue(failures)
     with pytest.raises(AlkstoreError, match=FAILURE):
         IN_PROCESS[kind]()
-    assert errors(caplog) == ["the lifespan failed"]
+    expected = ["the lifespan failed"]
+    if kind in ("arun", "uvloop"):
+        expected.append("the worker has failed and runs no more jobs")
+    assert [message.partition(":")[0] for message in errors(caplog)] == expected
     assert "ConnectionError: no token" in caplog.text
     assert notes() == ["used"]
     assert drain(app) == 2
