@@ -91,7 +91,7 @@ async def migrate() -> None:
 
 # -- The tasks ------------------------------------------------------------------------------------
 
-tasks = App(name="service")  # reads ALKSTORE_URL
+tasks = App(name="service", max_attempts=20, inherit_tenant=True)  # reads ALKSTORE_URL
 tasks.history(keep_s=timedelta(days=7))
 tasks.limit("webhooks", per_tenant=True, concurrency=2, rate=5)
 clients = SimpleNamespace()
@@ -111,7 +111,7 @@ def alert(dead: DeadJob) -> None:
     logging.error("%s of tenant %s is dead: %s", dead.task, dead.tenant, reason)
 
 
-@tasks.task(queue="emails", max_attempts=5, timeout_s=30)
+@tasks.task(queue="emails", timeout_s=30)
 async def welcome(tenant_id: int) -> None:
     async with transaction() as session:
         tenant = await session.get_one(Tenant, tenant_id)
@@ -127,7 +127,7 @@ async def import_contact(tenant_id: int, email: str) -> None:
         if await current_job().ack(tx=session):
             session.add(Contact(tenant_id=tenant_id, email=email))
             await reindex.using(
-                tx=session, tenant=tenant_id, unique_key="reindex", debounce_s=5, max_delay_s=60
+                tx=session, unique_key="reindex", debounce_s=5, max_delay_s=60
             ).aenqueue(tenant_id)
 
 
@@ -139,7 +139,7 @@ async def finish_import(tenant_id: int, total: int) -> None:
     summary = {"imported": total - failed, "failed": failed}
     await job.set_result(summary)  # instead of returning it, because acontinue_with acks the job
     event = {"import": job.id, **summary}
-    await tasks.acontinue_with([send_webhook.using(tenant=tenant_id).prepare(tenant_id, event)])
+    await tasks.acontinue_with([send_webhook.prepare(tenant_id, event)])
 
 
 @tasks.task(queue="search")
@@ -149,7 +149,7 @@ async def reindex(tenant_id: int) -> None:
         print(f"Indexing for tenant {tenant_id}:", *sorted(emails))
 
 
-@tasks.task(queue="webhooks", max_attempts=10, expires_s=timedelta(days=1))
+@tasks.task(queue="webhooks", expires_s=timedelta(days=1))
 async def send_webhook(tenant_id: int, event: dict[str, int]) -> None:
     if not (url := os.environ.get("WEBHOOK_URL")):
         return
@@ -204,7 +204,7 @@ async def sign_up(email: Annotated[str, Body(embed=True)]) -> dict[str, str]:
     async with transaction() as session:  # the tenant and the job commit together
         session.add(tenant := Tenant(email=email, key_hash=digest(key)))
         await session.flush()  # assigns tenant.id
-        await welcome.using(tx=session).aenqueue(tenant.id)
+        await welcome.using(tx=session, tenant=tenant.id).aenqueue(tenant.id)
     return {"key": key}
 
 
@@ -213,8 +213,8 @@ async def start_import(
     tenant_id: TenantId, emails: Annotated[list[str], Body(max_length=10_000)]
 ) -> dict[str, int]:
     # Tenants take turns, so a large import does not delay those of other tenants.
-    rows = [import_contact.using(tenant=tenant_id).prepare(tenant_id, email) for email in emails]
-    batch = finish_import.using(tenant=tenant_id).after(rows)
+    rows = [import_contact.prepare(tenant_id, email) for email in emails]
+    batch = finish_import.using(tenant=tenant_id).after(rows)  # the rows inherit the tenant
     return {"id": await batch.aenqueue(tenant_id, len(rows))}
 
 

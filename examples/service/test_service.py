@@ -88,6 +88,15 @@ def test_an_import_is_visible_only_to_its_tenant(client):
     assert client.get(path, headers={"Authorization": "Bearer wrong"}).status_code == 401
 
 
+def test_erasing_a_tenant_leaves_none_of_its_jobs(client):
+    ada = sign_up(client)
+    start_import(client, ada, "bob@example.com")
+    run_jobs(client, queues=["imports"])  # enqueues a reindex and a webhook
+    start_import(client, ada, "kim@example.com")
+    tasks.erase_tenant(1)
+    assert run_jobs(client, fast_forward=True) == 0
+
+
 def test_many_changes_cause_one_reindex(client, capsys):
     start_import(client, sign_up(client), "bob@example.com", "kim@example.com")
     run_jobs(client, queues=["imports"])

@@ -19,6 +19,7 @@ from .backport import UPGRADE, describe_outdated, outdated_version
 from .database import alias
 from .declarations import (
     declared_history,
+    declared_inherit_tenant,
     declared_lifespans,
     declared_limits,
     declared_middleware,
@@ -31,7 +32,7 @@ def check_settings(**_: Any) -> list[checks.CheckMessage]:
     messages = list(_check_database(has_backend=bool(backends)))
     for backend in backends:
         messages += [*_check_options(backend), *_check_queues(backend)]
-    messages += [*_check_limits(backends), *_check_history(backends)]
+    messages += [*_check_limits(backends), *_check_history(backends), *_check_inherit_tenant()]
     return [*messages, *_check_backport(), *_check_imported(), *_check_name()]
 
 
@@ -201,6 +202,13 @@ def _check_name() -> Iterator[checks.CheckMessage]:
         declared_name()
     except ImproperlyConfigured as error:
         yield checks.Error(f"{error}.", "Use a short string, such as 'shop'.", id="alkstore.E016")
+
+
+def _check_inherit_tenant() -> Iterator[checks.CheckMessage]:
+    try:
+        declared_inherit_tenant()
+    except ImproperlyConfigured as error:
+        yield checks.Error(f"{error}.", "Use True or False.", id="alkstore.E017")
 
 
 def _check_known(

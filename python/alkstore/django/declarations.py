@@ -19,7 +19,13 @@ from django.utils.module_loading import import_string, module_has_submodule
 from ..calls.arguments import public_name, short_repr, sized_name
 from ..errors import AlkstoreError, InvalidName
 from ..job import Limit
-from ..taskcore.declarations import describe_limited, history_period, limit_name, queue_limit
+from ..taskcore.declarations import (
+    check_inherit_tenant,
+    describe_limited,
+    history_period,
+    limit_name,
+    queue_limit,
+)
 from ..taskcore.execution.middleware import Middleware, lifespan_function, validate_middleware
 
 log = logging.getLogger("alkstore")
@@ -42,6 +48,14 @@ def declared_name() -> str:
 def former_name(name: str) -> str | None:
     """Return the name under which a project may have stored schedules before it had `name`."""
     return None if name == DEFAULT_NAME else DEFAULT_NAME
+
+
+def declared_inherit_tenant() -> bool | None:
+    """Return `ALKSTORE_INHERIT_TENANT`, or raise `ImproperlyConfigured`."""
+    if (value := getattr(settings, "ALKSTORE_INHERIT_TENANT", None)) is None:
+        return None
+    with _validating("ALKSTORE_INHERIT_TENANT"):
+        return check_inherit_tenant(value)
 
 
 def declared_limits() -> dict[str, Limit]:

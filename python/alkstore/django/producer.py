@@ -21,12 +21,14 @@ from ..store import Store, StoreCalls
 from ..taskcore.declarations import DEBOUNCE_OPTIONS, QUEUE_ARGUMENTS, call_signature
 from ..taskcore.enqueue.batches import Tree
 from ..taskcore.enqueue.continuation import Continuation
+from ..taskcore.enqueue.mistakes import Mistakes
 from ..taskcore.enqueue.producer import Declared, Enqueueing, PreparedCall, Producer, enqueue_step
 from ..taskcore.execution.middleware import TaskContext
 from . import store
 from .connections import overwrite
 from .database import alias
 from .declarations import (
+    declared_inherit_tenant,
     declared_limits,
     declared_middleware,
     declared_name,
@@ -74,17 +76,18 @@ class _Stores:
 
 
 _STORES = _Stores()
+_mistakes = Mistakes("ALKSTORE_INHERIT_TENANT = True")
 
 
 class DjangoProducer(Producer):
     """A Django task with the current settings. Tests change those, so it is not cached."""
 
-    def __init__(self, task: Any, backend: Any = None) -> None:
+    def __init__(self, task: Any, backend: Any = None, tenant: str | None = None) -> None:
         self.task, self.backend = task, backend or task.get_backend()
         self.is_stored = isinstance(self.backend, StoringBackend)
         defaults = self.backend.options if self.is_stored else {}
         queue_options = {**defaults, **options_of(task, QUEUE_ARGUMENTS)}
-        tenant, changes = getattr(task, "tenant", None), getattr(task, "_changes", {})
+        tenant, changes = getattr(task, "tenant", tenant), getattr(task, "_changes", {})
         declared = _as_declared(task)
         timeout_s = getattr(declared, "timeout_s", None)
         has_tenant = tenant is not None or split_tenant(task.queue_name)[1]
@@ -98,6 +101,8 @@ class DjangoProducer(Producer):
             app_name=(app_name := declared_name()),
             former_app_name=former_name(app_name),
             queue_options=queue_options,
+            inherit_tenant=declared_inherit_tenant(),
+            mistakes=_mistakes,
             app_queues=self.backend.queues,
             tenant_limit_hint=_PER_TENANT_LIMIT,
         )
@@ -113,6 +118,8 @@ class DjangoProducer(Producer):
             self._extras[BACKEND_KEY] = self.backend.alias
 
     def enqueue(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> TaskResult:
+        if tenant := self._running_tenant():  # the middleware and the result also need it
+            return self._inheriting(tenant).enqueue(args, kwargs)
         payload = self._payload(args, kwargs)
 
         def send(step: Enqueueing) -> int | None:
@@ -159,6 +166,14 @@ class DjangoProducer(Producer):
     @cached_property
     def _signature(self) -> inspect.Signature:
         return call_signature(self.task.func)
+
+    def _with_tenant(self, tenant: str) -> Self:
+        # A task that was declared for another backend has no such option.
+        task = self.task.using(tenant=tenant) if hasattr(self.task, "tenant") else self.task
+        return type(self)(task, self.backend, tenant)
+
+    def _is_in_transaction(self) -> bool:
+        return not transaction.get_autocommit(using=alias())
 
     def _using(self, changes: Mapping[str, Any]) -> Self:
         if not changes or changes is self._changes:

@@ -84,6 +84,15 @@ def check_keep_result(keep_result: object) -> bool | None:
     return keep_result
 
 
+def check_inherit_tenant(inherit_tenant: object) -> bool | None:
+    if not isinstance(inherit_tenant, bool | None):
+        raise InvalidOption(
+            "invalid_option: inherit_tenant must be True, False or None, not "
+            f"{short_repr(inherit_tenant)}"
+        )
+    return inherit_tenant
+
+
 def check_expiry(options: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the options of a job, or raise InvalidOption if it could never run."""
     if options.get("expires_s") is None:

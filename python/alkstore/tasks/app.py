@@ -31,6 +31,7 @@ from ..store import DEFAULT_BUSY_TIMEOUT_S, Store, validate_schema
 from ..target import Target, is_postgres
 from ..taskcore.declarations import (
     QUEUE_ARGUMENTS,
+    check_inherit_tenant,
     check_keep_result,
     check_periodic_call,
     describe_limited,
@@ -43,6 +44,7 @@ from ..taskcore.declarations import (
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.enqueue.batches import Tree
 from ..taskcore.enqueue.continuation import Continuation
+from ..taskcore.enqueue.mistakes import Mistakes
 from ..taskcore.execution.attempts import current_job
 from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
 from ..taskcore.execution.middleware import Middleware, lifespan_function, validate_middleware
@@ -102,6 +104,14 @@ class App:
         inline: Run each task before its `enqueue()` returns, without a worker. See `App.inline`.
         inline_raises: In inline mode, `enqueue()` raises the exception of a task's last attempt.
             With False, the exception is only logged and stored.
+        max_attempts: The default for all tasks, as are the next three options. A task's own value
+            takes precedence. None means 3 attempts, which end within about 15 seconds.
+        backoff_base_s: The longest delay before the first retry. None means 5 seconds.
+        visibility_timeout_s: How long a claim lasts without a heartbeat. None means 5 minutes.
+        dead_letter_retention_s: How long a dead job is kept. None means forever.
+        inherit_tenant: True gives a job that names no tenant that of its parent in a batch, or else
+            that of the running task that enqueues or schedules it. With None, a batch whose child
+            loses the tenant logs a warning. `Task.using()` can override this for one call.
     """
 
     def __init__(
@@ -109,6 +119,11 @@ class App:
         target: Target | Callable[[], Target] | None = None,
         *,
         name: str | None = None,
+        max_attempts: int | None = None,
+        backoff_base_s: Duration | None = None,
+        visibility_timeout_s: Duration | None = None,
+        dead_letter_retention_s: Duration | None = None,
+        inherit_tenant: bool | None = None,
         busy_timeout_s: Duration = DEFAULT_BUSY_TIMEOUT_S,
         synchronous: str = "full",
         schema: str = "alkstore",
@@ -119,6 +134,16 @@ class App:
         module = _module_of(_caller())
         self.name = import_name(module) if name is None else sized_name("name", name)
         self._has_default_name = name is None
+        self._defaults = job_options(
+            {
+                "max_attempts": max_attempts,
+                "backoff_base_s": backoff_base_s,
+                "visibility_timeout_s": visibility_timeout_s,
+                "dead_letter_retention_s": dead_letter_retention_s,
+            }
+        )
+        self._inherit_tenant = check_inherit_tenant(inherit_tenant)
+        self._mistakes = Mistakes()
         self._database = Database(
             self.name,
             target,
@@ -226,8 +251,8 @@ class App:
 
         Args:
             inherit_tenant: True gives the running job's tenant to every call that names none,
-                including nested calls. Otherwise such jobs have no tenant, and with None, the
-                first that escapes the tenant's limit in a queue logs a warning.
+                including nested calls. With False, they have no tenant. None uses the app's
+                setting; without one, the first job that escapes a tenant's limit logs a warning.
 
         Returns:
             The job IDs, in the order of the calls. The list is empty if the claim has expired, or
@@ -460,7 +485,7 @@ class App:
         timeout_s = options.get("timeout_s")
         timeout_s = None if timeout_s is None else seconds("timeout_s", timeout_s)
         keep_result = check_keep_result(options.get("keep_result"))
-        declared = job_options(options)
+        declared = self._defaults | job_options(options)
         queue_options = {key: declared.get(key) for key in QUEUE_ARGUMENTS}
         definition = Definition(
             function,
@@ -472,6 +497,8 @@ class App:
             find_queue=queue_finder(queue_options),
             limits=self._limits,
             app_name=self.name,
+            inherit_tenant=self._inherit_tenant,
+            mistakes=self._mistakes,
             queue_options=queue_options,
             retry_on=exception_classes(options.get("retry_on")),
             app_queues=self._queues,

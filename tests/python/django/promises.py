@@ -178,7 +178,7 @@ class Tasks(TestCase):
         assert sent() == ["first", "last"]
         job = store.queue("emails").get_job(int(delayed.id))
         assert job.run_at == later.replace(microsecond=0)
-        assert job.max_attempts == 5  # of OPTIONS
+        assert job.max_attempts == 20  # of OPTIONS
 
     def test_a_snoozed_task_neither_fails_nor_finishes(self):
         snooze.using(max_attempts=1).enqueue(0)
@@ -192,7 +192,7 @@ class Tasks(TestCase):
         flaky.enqueue(2)
         with patch.object(Order, "save", side_effect=ValueError), self.assertRaises(ValueError):
             run_tasks("default", fast_forward=True)
-        assert [job.attempts for job in store.queue("default").dead_jobs()] == [5]
+        assert [job.attempts for job in store.queue("default").dead_jobs()] == [20]
         flaky.enqueue(2)
         assert run_tasks(fast_forward=True) == 4
         assert [email for email in sent() if email] == ["attempt 3", "later"]

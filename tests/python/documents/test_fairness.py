@@ -16,7 +16,7 @@ PAGE = read("guides/fairness", "python", "sh", "sql")
 
 def test_the_python_examples_print_what_is_shown(target: str) -> None:
     with loaded(PAGE, target) as page:
-        assert sorted(page.served) == ["acme"] * 5 + ["globex"]
+        assert sorted(page.served) == ["acme"] * 5 + ["globex", "initech"]
         assert page.store.queue("webhooks").get_limit(per_tenant=True) == (3, 10, 1)
 
 

@@ -58,7 +58,7 @@ def test_the_console_examples_print_what_is_shown() -> None:
 def save_app(page: str, target: str) -> None:
     Path("app.db").unlink()  # both pages start without a database
     [code] = blocks(page, "python")
-    assert f'App("app.db")  # or "{URL}"' in code
+    assert f'App("app.db", max_attempts=20, inherit_tenant=True)  # or "{URL}"' in code
     Path("shop.py").write_text(code.replace('"app.db"', repr(target)))
 
 

@@ -56,6 +56,27 @@ def test_the_defaults_are_as_listed(store: alkstore.Store) -> None:
     assert len(listed) == 4
 
 
+def test_the_retries_last_as_long_as_listed(store: alkstore.Store, target: str) -> None:
+    Clock(target)
+    rows = re.findall(r"^\| (\d+) \| (\d+) \| (\d+) to (\d+) (\w+) \|", PAGE, re.MULTILINE)
+    assert len(rows) == 8
+    for *numbers, unit in rows:
+        attempts, base_s, *listed = map(int, numbers)
+        longest = [min(3600, base_s * 2**retry) for retry in range(attempts - 1)]
+        shortest = [(delay_s + 1) // 2 for delay_s in longest]
+        unit_s = timedelta(**{unit: 1}).total_seconds()
+        assert [round(sum(delays) / unit_s) for delays in (shortest, longest)] == listed
+
+        queue = store.queue("emails", max_attempts=attempts, backoff_base_s=base_s)
+        job_id = queue.enqueue(None)
+        for least_s, most_s in zip(shortest, longest, strict=True):
+            queue.claim_one("a test").retry()
+            assert least_s <= (queue.get_job(job_id).run_at - START).total_seconds() <= most_s
+            queue.reschedule(job_id, delay_s=0)
+        queue.claim_one("a test").retry()
+        assert queue.get_job(job_id).state == "dead"
+
+
 def test_the_task_fails_or_retries_a_job_as_described(page: ModuleType, target: str) -> None:
     Clock(target)
     queue = page.app.store.queue("templates")

@@ -10,7 +10,7 @@ from contextlib import (
 )
 from dataclasses import replace
 from functools import partial
-from typing import Any, Generic, ParamSpec
+from typing import Any, Generic, NamedTuple, ParamSpec
 
 from ...calls import Call, Execute, Operation, run_script
 from ...calls.arguments import payload_text, whole_seconds_or_none
@@ -21,8 +21,9 @@ from ...engines.joining import blocking_tx, execute_joined, explain_busy
 from ...errors import Busy, InvalidOption, InvalidPayload
 from ...store import StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS
+from ..execution.attempts import running_job
 from .continuation import Continuation
-from .producer import Enqueueing, PreparedCall, Producer, Stores, shared_tx
+from .producer import Enqueueing, PreparedCall, Producer, Stores, inheritable_tenant, shared_tx
 
 P = ParamSpec("P")
 
@@ -46,6 +47,14 @@ class BaseBatch(Generic[P]):
         return replace(call, _children=self._children, _size=self._size)
 
 
+class _Origin(NamedTuple):
+    """What a call can inherit from its parent, or else from the running job."""
+
+    tenant: str | None
+    inherit_tenant: bool | None  # the choice of an enclosing call
+    parent: str | None = None  # the name of its task
+
+
 class Tree:
     """The jobs of some calls and of all their descendants. Parents precede their children."""
 
@@ -62,11 +71,17 @@ class Tree:
         pending = list(_checked_calls(calls)[0])
         self._roots = len(pending)
         self._parents: list[int | None] = [None] * len(pending)  # positions
-        tasks: dict[tuple[int, int], Producer] = {}  # most calls share their task and options
+        self._undecided: list[tuple[Producer, _Origin]] = []  # no tenant, and no inherit_tenant
+        root = _Origin(inheritable_tenant(running_job()), after.inherit_tenant if after else None)
+        origins = [root] * len(pending)
+        tasks: dict[object, tuple[Producer, _Origin]] = {}  # most calls share their options
         for position, call in enumerate(pending):  # the list grows, which avoids recursion
-            if (key := (id(call._task), id(call._changes))) not in tasks:
-                tasks[key] = self._admit(call._task._overridden(call._changes))
-            self._tasks.append(tasks[key])
+            if (key := (id(call._task), id(call._changes), origins[position])) not in tasks:
+                task = self._admit(call._task._overridden(call._changes))
+                tasks[key] = self._inherit(task, origins[position])
+            task, origin = tasks[key]
+            self._tasks.append(task)
+            origins += [origin] * len(call._children)
             self._payloads.append(call._payload)
             self._positions[call._task.name].append(position)
             pending += call._children
@@ -85,9 +100,20 @@ class Tree:
                 "jobs of a batch must be in the same one"
             )
         self._tx = shared_tx(self._tx, task._options)
-        if task.tenant is None and self._after and (tenant := self._after.tenant):
-            return task._overridden({"tenant": tenant})
         return task
+
+    def _inherit(self, task: Producer, origin: _Origin) -> tuple[Producer, _Origin]:
+        """Return the task with its final tenant, and the origin of its children."""
+        inherits = task._inherits(origin.inherit_tenant)
+        if task.tenant is None and inherits is None:
+            self._undecided.append((task, origin))
+        elif task.tenant is None and inherits and origin.tenant:
+            task = task._inheriting(origin.tenant)
+        choice = task._changes.get("inherit_tenant", origin.inherit_tenant)
+        # By itself, continue_with(inherit_tenant=True) gives the running job's tenant even to the
+        # children of another tenant's parent.
+        is_flat = choice and self._after and self._after.inherit_tenant and not task._inherits()
+        return task, _Origin(origin.tenant if is_flat else task.tenant, choice, task.name)
 
     def enqueue(self) -> list[int]:
         """Enqueue all jobs, and return the IDs of the outermost calls."""
@@ -137,14 +163,16 @@ class Tree:
         ]
 
     def _report(self, contexts: list[Enqueueing], job_ids: list[int]) -> list[int]:
-        """Give the middleware the IDs of each task's jobs, and warn of escaped limits."""
+        """Give the middleware the IDs of each task's jobs, and warn of lost tenants."""
         self._job_ids = job_ids
         if job_ids:
             for positions, (_, own_ids) in zip(self._positions.values(), contexts, strict=True):
                 own_ids += [job_ids[position] for position in positions]
-        if job_ids and self._after:
-            for queue in {task.queue for task in self._tasks}:
-                self._after.warn_if_escaping(queue)
+            for task, origin in self._undecided:
+                if origin.parent and origin.tenant:
+                    task._definition.mistakes.child_lost_tenant(origin.parent, task.name)
+                elif self._after:
+                    self._after.warn_if_escaping(task.queue)
         return job_ids[: self._roots]
 
     def _describe(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> Operation[list[int]]:

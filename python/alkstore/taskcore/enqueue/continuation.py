@@ -9,10 +9,12 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...calls import Call, Calls, Script
-from ...calls.arguments import short_repr, split_tenant, tenant_prefix
+from ...calls.arguments import split_tenant, tenant_prefix
 from ...calls.atomic import Savepoint
 from ...errors import InvalidOption
 from ...job import JobHandle, Limit
+from ..declarations import check_inherit_tenant
+from ..execution.dead_jobs import is_notice
 
 log = logging.getLogger("alkstore.tasks")
 
@@ -31,16 +33,7 @@ class Continuation:
     warned: dict[str, object]  # the app's record of the queues whose limits a job has escaped
 
     def __post_init__(self) -> None:
-        if not isinstance(self.inherit_tenant, bool | None):
-            raise InvalidOption(
-                "invalid_option: inherit_tenant must be True, False or None, not "
-                f"{short_repr(self.inherit_tenant)}"
-            )
-
-    @property
-    def tenant(self) -> str | None:
-        """The tenant of the new jobs that name none."""
-        return self.job.tenant if self.inherit_tenant else None
+        check_inherit_tenant(self.inherit_tenant)
 
     def script(
         self, calls: Calls, describe: Callable[[str | None], Call[list[int]]], queues: list[str]
@@ -80,7 +73,7 @@ class Continuation:
     def warn_if_escaping(self, queue: str) -> None:
         """Log, once for each queue, that a new job in it is outside the limit of this tenant."""
         own_queue, tenant = split_tenant(self.job.queue)
-        if tenant is None or self.inherit_tenant is not None or split_tenant(queue)[1]:
+        if tenant is None or is_notice(self.job):
             return
         prefix = tenant_prefix(queue)
         declared = self.limits.get(prefix + tenant) or self.limits.get(prefix) or ()

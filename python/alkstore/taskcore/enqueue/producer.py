@@ -17,6 +17,7 @@ from contextlib import (
     asynccontextmanager,
     contextmanager,
     nullcontext,
+    suppress,
 )
 from dataclasses import dataclass, field
 from functools import partial
@@ -40,14 +41,16 @@ from ...calls.methods import execute_in_tx
 from ...calls.reserved import ARGS_KEY, KWARGS_KEY, METADATA_KEY, TASK_KEY, TIMEOUT_KEY
 from ...calls.transaction import AsyncTx, Tx
 from ...errors import InvalidOption, InvalidPayload
-from ...job import Limit
+from ...job import JobHandle, Limit
 from ...queue import Queue
 from ...store import Store, StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS, check_expiry, check_tenant_limit, queue_of
-from ..execution.dead_jobs import mark_if_from_hook
+from ..execution.attempts import running_job
+from ..execution.dead_jobs import is_notice, mark_if_from_hook
 from ..execution.middleware import Middleware, TaskContext, applied, applied_async
 from ..schedules.keyed_schedules import KeyedSchedules
 from . import debounce
+from .mistakes import Mistakes
 
 Enqueueing: TypeAlias = tuple[list[dict[str, Any]], list[int]]  # the payloads and the job IDs
 
@@ -78,6 +81,8 @@ class Declared:
     limits: Mapping[str, Limit]  # also an App's own
     app_name: str
     queue_options: Mapping[str, Any]
+    inherit_tenant: bool | None  # the application's setting
+    mistakes: Mistakes
     app_queues: Container[str] = ()
     former_app_name: str | None = None
     tenant_limit_hint: str = "app.limit({queue!r}, per_tenant=True)"
@@ -150,26 +155,65 @@ class Producer:
         """Return a copy with these arguments of the API's `using()`."""
         raise NotImplementedError
 
+    def _inherits(self, outer: bool | None = None) -> bool | None:
+        """The choice of `using()`, or else of the enclosing call, or else of the application."""
+        choice: bool | None = self._changes.get("inherit_tenant", outer)
+        return self._definition.inherit_tenant if choice is None else choice
+
+    def _running_tenant(self) -> str | None:
+        """Return the tenant that this task inherits from the running job."""
+        if self.tenant is None and (job := running_job()) is not None and self._inherits():
+            return inheritable_tenant(job)
+        return None
+
+    def _in_running_tenant(self) -> Self:
+        return self._inheriting(tenant) if (tenant := self._running_tenant()) else self
+
+    def _inheriting(self, tenant: str) -> Self:
+        """Return a copy with a tenant that the caller did not name, which an error must explain."""
+        task = self._with_tenant(tenant)
+        definition = task._definition
+        try:
+            check_tenant_limit(definition.limits, task.queue, definition.tenant_limit_hint)
+        except InvalidOption as error:
+            raise InvalidOption(
+                f"{error}. Task {self.name!r} inherited this tenant, which "
+                "using(inherit_tenant=False) prevents"
+            ) from None
+        return task
+
+    def _with_tenant(self, tenant: str) -> Self:
+        return self._using({"tenant": tenant})
+
     def _enqueue(self, payload: dict[str, Any]) -> int | None:
+        if tenant := self._running_tenant():
+            return self._inheriting(tenant)._enqueue(payload)
         if not (self._definition.middleware or self._extras or self._definition.database.inline):
             queue = self._find_queue(self._store(), self.queue)
-            plain_id: int | None = debounce.enqueue(queue, payload, self._options)
-            return plain_id
+            return self._check_key(debounce.enqueue(queue, payload, self._options))
         with self._enqueueing([payload]) as ([payload], job_ids):
             queue = self._find_queue(self._store(), self.queue)
-            job_id: int | None = debounce.enqueue(queue, payload, self._options)
+            job_id = self._check_key(debounce.enqueue(queue, payload, self._options))
             job_ids += [] if job_id is None else [job_id]
         if inline := self._definition.database.inline:
             inline.run(self._new_jobs(job_ids), self._options.get("tx"))
         return job_id
 
     async def _aenqueue(self, payload: dict[str, Any]) -> int | None:
+        if tenant := self._running_tenant():
+            return await self._inheriting(tenant)._aenqueue(payload)
         async with self._aenqueueing([payload]) as ([payload], job_ids):
             queue = self._find_queue(await self._async_store(), self.queue)
-            job_id: int | None = await debounce.enqueue(queue, payload, self._options)
+            job_id = self._check_key(await debounce.enqueue(queue, payload, self._options))
             job_ids += [] if job_id is None else [job_id]
         if inline := self._definition.database.inline:
             await inline.arun(self._new_jobs(job_ids), self._options.get("tx"))
+        return job_id
+
+    def _check_key(self, job_id: int | None) -> int | None:
+        if (key := self._options.get("unique_key")) is not None:
+            mistakes = self._definition.mistakes
+            mistakes.check_key(self.name, self.queue, key, is_duplicate=job_id is None)
         return job_id
 
     def _enqueue_batch(self, payloads: list[dict[str, Any]], tasks: list[Self]) -> list[int]:
@@ -193,6 +237,33 @@ class Producer:
     def _prepare(self, args: Sequence[Any], kwargs: Mapping[str, Any]) -> PreparedCall:
         return PreparedCall(self._payload(args, kwargs), self._changes, self._declared)
 
+    def _cancel(self, method: str, job_id: int) -> Any:
+        """Call `cancel` or `cancel_batch` of the queue, or of the tenant that an enqueue gets."""
+        queue, tx = self._store().queue(self.queue), self._options.get("tx")
+        cancelled = getattr(queue, method)(job_id, tx=tx)
+        if not cancelled and (tenant := self._running_tenant()):
+            cancelled = getattr(queue.tenant(tenant), method)(job_id, tx=tx)
+        # The role may be unable to read jobs, and that error would abort a transaction.
+        if not (cancelled or self.tenant or self._is_in_transaction()):
+            with suppress(Exception):
+                job = queue.get_job(job_id)
+                self._definition.mistakes.check_uncancelled(self.name, method, job)
+        return cancelled
+
+    async def _acancel(self, method: str, job_id: int) -> Any:
+        queue, tx = (await self._async_store()).queue(self.queue), self._options.get("tx")
+        cancelled = await getattr(queue, method)(job_id, tx=tx)
+        if not cancelled and (tenant := self._running_tenant()):
+            cancelled = await getattr(queue.tenant(tenant), method)(job_id, tx=tx)
+        if not (cancelled or self.tenant or self._is_in_transaction()):
+            with suppress(Exception):
+                job = await queue.get_job(job_id)
+                self._definition.mistakes.check_uncancelled(self.name, f"a{method}", job)
+        return cancelled
+
+    def _is_in_transaction(self) -> bool:
+        return self._options.get("tx") is not None
+
     def _schedules(self, store: StoreCalls[Any]) -> KeyedSchedules:
         return KeyedSchedules(
             store,
@@ -206,6 +277,8 @@ class Producer:
         )
 
     def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
+        if tenant := self._running_tenant():
+            return self._inheriting(tenant)._schedule(store, key, when, args, kwargs)
         self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
         options = self._all_options() | {"tx": None}
         return self._schedules(store).set(
@@ -318,12 +391,14 @@ class Producer:
                     "enqueue each job separately"
                 )
         if not any(changes):
-            return self, payloads, []
+            return self._in_running_tenant(), payloads, []
         if all(each is changes[0] for each in changes):
-            return self._overridden(changes[0]), payloads, []
+            return self._overridden(changes[0])._in_running_tenant(), payloads, []
         task = self if tx is None else self._using({"tx": tx})
         distinct = {id(each): each for each in changes}  # the calls of one using() share theirs
-        copies = {key: task._overridden(each) for key, each in distinct.items()}
+        copies = {
+            key: task._overridden(each)._in_running_tenant() for key, each in distinct.items()
+        }
         return task, payloads, [copies[id(each)] for each in changes]
 
     def _overridden(self, changes: Mapping[str, Any]) -> Self:
@@ -344,6 +419,11 @@ class Producer:
         ]
         call = enqueue_each(store._calls, jobs).within(self._options.get("tx"))
         return execute_in_tx(store, lambda: call)
+
+
+def inheritable_tenant(job: JobHandle[Any] | None) -> str | None:
+    """Return a running job's tenant. That of an `on_dead` notice is not a customer."""
+    return None if job is None or is_notice(job) else job.tenant
 
 
 def shared_tx(tx: object, options: Mapping[str, Any]) -> Any:

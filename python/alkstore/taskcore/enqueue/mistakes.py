@@ -1,0 +1,64 @@
+"""Warnings about calls that are valid, but probably do not do what their caller expects."""
+
+from __future__ import annotations
+
+import logging
+
+from ...calls.arguments import split_tenant
+from ...job import JobRecord
+
+log = logging.getLogger("alkstore.tasks")
+
+_MAX_KEYS = 1000
+
+
+class Mistakes:
+    """Logs each of an application's mistakes once. It needs no lock, so it survives a fork."""
+
+    def __init__(self, setting: str = "App(inherit_tenant=True)") -> None:
+        self._setting = setting  # how this task API turns on the inheritance of tenants
+        self._logged: dict[tuple[str, ...], object] = {}
+        self._key_owners: dict[tuple[str, str], str] = {}  # task names, by queue and unique_key
+
+    def _is_first(self, *cause: str) -> bool:
+        return self._logged.setdefault(cause, first := object()) is first
+
+    def child_lost_tenant(self, parent: str, child: str) -> None:
+        if self._is_first("child", parent):
+            log.warning(
+                "a batch of task %r has a tenant, but its child %r has none, so the tenant's "
+                "limits and erase_tenant() do not cover the child: set %s, or give the child "
+                "using(inherit_tenant=False) if this is intended",
+                parent,
+                child,
+                self._setting,
+            )
+
+    def check_key(self, task: str, queue: str, key: str, *, is_duplicate: bool) -> None:
+        """Detect two tasks with one `unique_key`. To avoid a query, this sees only one process."""
+        if not is_duplicate:
+            if len(self._key_owners) >= _MAX_KEYS:
+                self._key_owners.clear()
+            self._key_owners[queue, key] = task
+            return
+        owner = self._key_owners.get((queue, key), task)
+        if owner != task and self._is_first("key", *sorted((owner, task))):
+            log.warning(
+                "tasks %r and %r use the same unique_key in queue %r, so only one of their calls "
+                "will run: include the task's name in the key",
+                owner,
+                task,
+                split_tenant(queue)[0],
+            )
+
+    def check_uncancelled(self, task: str, method: str, job: JobRecord | None) -> None:
+        """`job` has the ID for which a task without a tenant has cancelled nothing."""
+        is_missed = job and job.state != "dead" and split_tenant(job.queue)[1]
+        if job and is_missed and self._is_first(method, task):
+            log.warning(
+                "task %r did not cancel job %d, because the job has a tenant: call "
+                "using(tenant=...).%s()",
+                task,
+                job.id,
+                method,
+            )

@@ -1,0 +1,211 @@
+"""Jobs inherit the tenant of their parent, or of the task that enqueues them."""
+
+import asyncio
+import subprocess
+import sys
+from contextlib import closing, contextmanager
+
+import pytest
+
+from alkstore import InvalidOption
+from alkstore.tasks import App, current_job
+from alkstore.testing import drain
+
+
+@pytest.fixture
+def app():
+    with closing(App(":memory:", inherit_tenant=True)) as app:
+        yield app
+
+
+def noting(app):
+    """Return a task, and the tenant of each of its jobs by argument."""
+    seen = {}
+    return app.task(lambda n: seen.update({n: current_job().tenant}), name="note"), seen
+
+
+def run_as(tenant, app, function):
+    app.task(function, queue="outer", max_attempts=1).using(tenant=tenant).enqueue()
+    drain(app)
+
+
+@pytest.mark.parametrize("inline", [False, True])
+@pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.parametrize("tenant", ["acme", None])
+def test_every_way_to_enqueue_inherits(app, caplog, inline, is_async, tenant):
+    app.inline = inline
+    note, seen = noting(app)
+    own, without = note.using(tenant="own"), note.using(inherit_tenant=False)
+    calls = [
+        (note, "enqueue", 0),
+        (note.using(unique_key="k", debounce_s=0), "enqueue", 1),
+        (own, "enqueue", 10),
+        (without.using(priority=1), "enqueue", 20),
+        (note, "enqueue_batch", [note.prepare(2)]),
+        (note, "enqueue_batch", [note.using(priority=1).prepare(3)]),
+        (note, "enqueue_batch", [note.prepare(4), own.prepare(11), without.prepare(21)]),
+        (without, "enqueue_batch", [note.prepare(22)]),
+        (note.after([note.prepare(5), own.after([note.prepare(12)]).prepare(13)]), "enqueue", 6),
+        (note.after([without.after([note.prepare(23)]).prepare(24)]), "enqueue", 7),
+        (app, "continue_with", [note.after([note.prepare(8)]).prepare(9), without.prepare(25)]),
+    ]
+
+    def outer():
+        for subject, method, argument in calls:
+            getattr(subject, method)(argument)
+
+    async def async_outer():
+        for subject, method, argument in calls:
+            await getattr(subject, f"a{method}")(argument)
+
+    run_as(tenant, app, async_outer if is_async else outer)
+    assert seen == {n: (tenant, "own", None)[n // 10] for n in (*range(14), *range(20, 26))}
+    assert "tenant" not in caplog.text
+
+
+def test_an_erasure_covers_children_enqueued_jobs_and_schedules(installed_target):
+    with closing(App(installed_target, inherit_tenant=True)) as app:
+        note, seen = noting(app)
+        later = note.using(delay_s=600)
+        run_as("acme", app, lambda: (later.enqueue(1), note.schedule("k", "@every 1h", 2)))
+        for tenant in ("acme", "globex"):
+            nested = note.after([note.prepare(f"{tenant} 1")]).prepare(f"{tenant} 2")
+            note.using(tenant=tenant).after([nested]).enqueue(f"{tenant} 3")
+        assert note.get_schedule("k").tenant == "acme"
+        app.erase_tenant("acme")
+        drain(app, fast_forward=True)
+        assert seen == {f"globex {n}": "globex" for n in (1, 2, 3)}
+        assert note.get_schedules() == []
+
+
+def test_a_call_keeps_its_options_and_middleware_sees_the_tenant(app):
+    note, tenants, job_ids = noting(app)[0], [], []
+
+    @app.use
+    @contextmanager
+    def record(context):
+        tenants.append((context.task, context.tenant))
+        yield
+
+    call = note.using(delay_s=600, priority=4, timeout_s=9, queue="other")
+    run_as("acme", app, lambda: job_ids.append(call.enqueue(1)))
+    job = call.get_job(job_ids[0])
+    assert (job.queue, job.priority, job.payload["timeout_s"]) == ("other/tenant=acme", 4, 9)
+    assert (job.condition, tenants[2:]) == ("delayed", [("note", "acme")])
+
+
+@pytest.mark.parametrize(
+    ("setting", "argument", "tenants"),
+    [
+        (True, None, ["acme", "own"]),
+        (True, True, ["acme", "own"]),
+        (True, False, [None, None]),
+        (None, True, ["acme", "acme"]),
+        (None, None, [None, None]),
+    ],
+)
+def test_the_argument_of_continue_with_overrides_the_setting(setting, argument, tenants):
+    with closing(App(":memory:", inherit_tenant=setting)) as app:
+        note, seen = noting(app)
+        calls = [note.prepare(0), note.using(tenant="own").after([note.prepare(1)]).prepare(2)]
+        run_as("acme", app, lambda: app.continue_with(calls, inherit_tenant=argument))
+        assert seen == dict(enumerate([*tenants, "own"]))
+
+
+@pytest.mark.parametrize(
+    ("setting", "parent", "child", "tenant", "warnings"),
+    [
+        (None, None, None, None, 1),
+        (False, None, None, None, 0),
+        (None, False, None, None, 0),
+        (None, None, False, None, 0),
+        (None, True, None, "acme", 0),
+        (False, False, True, "acme", 0),
+    ],
+)
+def test_a_batch_warns_once_unless_there_is_a_choice(
+    caplog, setting, parent, child, tenant, warnings
+):
+    with closing(App(":memory:", inherit_tenant=setting)) as app:
+        note, seen = noting(app)
+        note.after([note.prepare(2)]).enqueue(2)
+        assert not caplog.messages
+        for _ in range(2):
+            children = [note.using(inherit_tenant=child).prepare(1)]
+            note.using(tenant="acme", inherit_tenant=parent).after(children).enqueue(0)
+        run_as("acme", app, lambda: note.enqueue(3))
+        assert seen == {0: "acme", 1: tenant, 2: None, 3: None}
+        assert caplog.text.count("App(inherit_tenant=True)") == warnings
+
+
+@pytest.mark.parametrize("notice_queue", [None, "alerts/tenant=ops"])
+def test_a_hook_passes_on_no_tenant(app, notice_queue):
+    note, seen = noting(app)
+
+    @app.on_dead(notice_queue=notice_queue)
+    def hook(dead):
+        note.enqueue(1)
+        note.using(tenant=dead.tenant).enqueue(2)
+        app.continue_with([note.prepare(3)], inherit_tenant=True)
+
+    run_as("acme", app, lambda: current_job().fail("no"))
+    assert seen == {1: None, 2: "acme", 3: None}
+
+
+def test_an_inherited_tenant_cannot_bypass_a_plain_limit(app):
+    note, seen = noting(app)
+    app.limit("default", concurrency=1)
+
+    def outer():
+        for call in (note, note.after([])):
+            with pytest.raises(InvalidOption, match=r"bypass.*shared.*inherit_tenant=False"):
+                call.enqueue(1)
+        note.using(inherit_tenant=False).enqueue(2)
+
+    run_as("acme", app, outer)
+    assert seen == {2: None}
+
+
+@pytest.mark.parametrize("method", ["cancel", "cancel_batch", "acancel", "acancel_batch"])
+def test_a_task_cancels_the_jobs_that_it_enqueued(app, caplog, method):
+    note, seen = noting(app)
+
+    def outer():
+        other = note.using(tenant="other")
+        for task in (note, note.using(inherit_tenant=False), other, other):
+            result = getattr(note, method)(task.enqueue(task.tenant))
+            assert (asyncio.run(result) if method[0] == "a" else result) == (task is not other)
+
+    run_as("acme", app, outer)
+    assert seen == {"other": "other"}
+    assert caplog.text.count(f"using(tenant=...).{method}()") == 1
+
+
+def test_using_refuses_another_type(app):
+    with pytest.raises(InvalidOption, match="inherit_tenant must be"):
+        noting(app)[0].using(inherit_tenant="no")
+
+
+SCRIPT = """
+from alkstore.tasks import App, current_job
+
+app = App("app.db", inherit_tenant=True, max_attempts=20)
+
+@app.task
+def step(left):
+    print(current_job().tenant, current_job().max_attempts, flush=True)
+    if left:
+        step.enqueue(left - 1)
+
+if __name__ == "__main__":
+    for tenant in ("acme", None):
+        step.using(tenant=tenant).enqueue(1)
+    app.worker(burst=True, processes=1).run()
+"""
+
+
+def test_a_child_process_has_the_settings(tmp_path):
+    (tmp_path / "shop.py").write_text(SCRIPT)
+    command = [sys.executable, "shop.py"]
+    output = subprocess.check_output(command, cwd=tmp_path, text=True, timeout=120)
+    assert sorted(output.splitlines()) == ["None 20"] * 2 + ["acme 20"] * 2
