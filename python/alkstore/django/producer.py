@@ -101,7 +101,7 @@ class DjangoProducer(Producer):
             app_name=(app_name := declared_name()),
             former_app_name=former_name(app_name),
             queue_options=queue_options,
-            inherit_tenant=declared_inherit_tenant(),
+            inherit_tenant=self.is_stored and declared_inherit_tenant(),
             mistakes=_mistakes,
             app_queues=self.backend.queues,
             tenant_limit_hint=_PER_TENANT_LIMIT,
