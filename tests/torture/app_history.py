@@ -38,7 +38,11 @@ class Request:
 
     @property
     def queue(self) -> str:
-        tenant = self.options.get("tenant") or self.call.arguments.get("inherited")
+        inherited = self.call.arguments.get("inherited", "")  # None if the call has opted out.
+        # A child with a unique_key is enqueued by itself, and add_children() does not move it.
+        if self.parent and inherited is not None and "unique_key" not in self.options:
+            inherited = self.parent.queue.partition(MARK)[2]
+        tenant = self.options.get("tenant") or inherited
         return MARK.join(filter(None, (self.options["queue"], tenant)))
 
 

@@ -52,7 +52,7 @@ KEYED_SCHEDULES = {
     "interval": (None, ("@every 1s", "@every 2s")),
 }
 
-app = App(name="torture")
+app = App(name="torture", inherit_tenant=True)
 app.history(keep_s=2**31 - 1)
 for name, limit in LIMITS.items():
     app.limit(base_queue(name), per_tenant=is_tenant(name), **limit._asdict())
@@ -165,7 +165,7 @@ class Run:
         rng = self.process.rng
         [self.behavior] = rng.choices(list(BEHAVIOR_WEIGHTS), list(BEHAVIOR_WEIGHTS.values()))
         self.seconds = rng.choice((0, 0, 0.01, 0.05, 0.3))
-        self.inherit_tenant = rng.random() < 0.5
+        self.inherit_tenant = rng.choice((None, True, False))
         self.setters = [name for name in ("set_progress", "set_result") if rng.random() < 0.4]
         if token == TICK and self.behavior == "succeed":  # A round has few scheduled jobs.
             self.behavior = "continue"
@@ -201,7 +201,7 @@ class Run:
         """Yield the calls for continue_with(), and the journal's place for its result."""
         depths = self.process.rng.choice(([0], [0, 0], [1]))
         plans = [self.process.planner.tree(depth) for depth in depths]
-        inherited = self.job.queue.partition(MARK)[2] if self.inherit_tenant else None
+        inherited = None if self.inherit_tenant is False else self.job.queue.partition(MARK)[2]
         with self.call("continue_with", plans=plans, inherited=inherited) as outcome:
             yield [plan.prepare(self.api) for plan in plans], outcome
 

@@ -126,7 +126,7 @@ class Client(Actor):
     def enqueue_burst(self) -> None:
         """Reach a rate limit, for which a round on a slow machine would otherwise wait longest."""
         children = [self.planner.job(queue="paced", tenant=None) for _ in range(6)]
-        self.enqueue(self.planner.job()._replace(children=children))
+        self.enqueue(self.planner.job(tenant=None)._replace(children=children))
 
     def enqueue_new_task(self) -> None:
         rows = self.query(f"SELECT CAST(payload AS text) FROM {JOB_TABLE[self.engine]}")

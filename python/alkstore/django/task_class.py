@@ -18,7 +18,7 @@ from ..calls.status import Counts, Status
 from ..errors import InvalidOption
 from ..job import Attempt, JobRecord, Progress
 from ..queue import Queue
-from ..taskcore.declarations import QUEUE_ARGUMENTS, job_options, queue_of
+from ..taskcore.declarations import QUEUE_ARGUMENTS, check_inherit_tenant, job_options, queue_of
 from ..taskcore.enqueue.batches import BaseBatch
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.schedules.calendars import Cron, Daily
@@ -133,6 +133,7 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
         self,
         *,
         tenant: str | int | UUID | None = None,
+        inherit_tenant: bool | None = None,
         unique_key: str | None = None,
         serial_key: str | None = None,
         max_attempts: int | None = None,
@@ -148,6 +149,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
         Args:
             tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
                 converted to a string.
+            inherit_tenant: Whether this call and its children take the tenant of their parent or
+                of the running job, if they name none. This overrides `ALKSTORE_INHERIT_TENANT`.
             unique_key: Enqueue nothing if a job with this key is waiting for its first claim.
             serial_key: Run the tasks that have this key one at a time, in order.
             max_attempts: How many attempts the job gets.
@@ -173,6 +176,7 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
         }
         task: Self = Task.using(self, **changes)
         changed = {**self._changes, **given({**options, **changes})}
+        changed |= given({"inherit_tenant": check_inherit_tenant(inherit_tenant)})
         return replace(task, **given(options), _changes=changed, _known=None)
 
     def enqueue(self, /, *args: P.args, **kwargs: P.kwargs) -> TaskResult:
@@ -208,7 +212,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
 
     def cancel(self, job_id: int | str) -> bool:
         """Delete a pending or running job. Returns False if there is none with this ID."""
-        return self._queue("cancel()").cancel(_number(job_id))
+        require_alkstore(self, "cancel()")
+        return bool(DjangoProducer(self)._cancel("cancel", _number(job_id)))
 
     async def acancel(self, job_id: int | str) -> bool:
         """The async version of `cancel()`."""
@@ -216,7 +221,8 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
 
     def cancel_batch(self, job_id: int | str) -> int:
         """Cancel a parent and its live children, and return the number of cancelled jobs."""
-        return self._queue("cancel_batch()").cancel_batch(_number(job_id))
+        require_alkstore(self, "cancel_batch()")
+        return int(DjangoProducer(self)._cancel("cancel_batch", _number(job_id)))
 
     async def acancel_batch(self, job_id: int | str) -> int:
         """The async version of `cancel_batch()`."""

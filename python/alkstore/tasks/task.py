@@ -35,6 +35,7 @@ from ..calls.transaction import AsyncTx, SyncTx
 from ..consume import waiting
 from ..errors import InvalidOption, InvalidPayload
 from ..job import Attempt, JobRecord, Progress
+from ..taskcore.declarations import check_inherit_tenant
 from ..taskcore.enqueue.producer import Declared, PreparedCall, Producer, QueueFinder
 from ..taskcore.execution.results import restored
 from ..taskcore.schedules.calendars import Cron, Daily
@@ -59,6 +60,7 @@ class CallOptions(TypedDict, total=False):
     tx: SyncOrAsyncTx | None
     queue: str | None
     tenant: str | int | UUID | None
+    inherit_tenant: bool | None
     delay_s: Duration | None
     run_at: datetime | None
     priority: int | None
@@ -133,6 +135,8 @@ class Task(Producer, Generic[P, R, JobId]):
             queue: The queue to use instead of the task's own. A worker must serve that queue.
             tenant: Use this tenant's queue, so that tenants take turns. An integer or a UUID is
                 converted to a string. `cancel()` needs the tenant that the job was enqueued with.
+            inherit_tenant: Whether this call and its children take the tenant of their parent or
+                of the running job, if they name none. This overrides the app's setting.
             debounce_s: Run the job this long after the last call with the same `unique_key`, with
                 that call's arguments. The jobs of one key run one at a time, in order. It cannot be
                 combined with `delay_s`, `run_at` or `serial_key`.
@@ -152,6 +156,7 @@ class Task(Producer, Generic[P, R, JobId]):
         merged = {**self._destination, **self._options, **given}
         queue, tenant = merged.pop("queue"), merged.pop("tenant")
         merged.pop("timeout_s", None)
+        check_inherit_tenant(merged.pop("inherit_tenant", None))
         task: Task[P, R, Any] = Task(self._definition, queue, merged, tenant)
         task._changes = {**self._changes, **given}
         task._set_time_limit(task._changes.get("timeout_s"))
@@ -350,12 +355,11 @@ class Task(Producer, Generic[P, R, JobId]):
         Returns:
             False if the queue has no live job with this ID.
         """
-        return self._store().queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+        return bool(self._cancel("cancel", job_id))
 
     async def acancel(self, job_id: int) -> bool:
         """The async version of `Task.cancel()`."""
-        store = await self._async_store()
-        return await store.queue(self.queue).cancel(job_id, tx=self._options.get("tx"))
+        return bool(await self._acancel("cancel", job_id))
 
     def cancel_batch(self, job_id: int) -> int:
         """Cancel a parent in the task's queue or tenant, and its live children at any depth.
@@ -363,12 +367,11 @@ class Task(Producer, Generic[P, R, JobId]):
         Returns:
             The number of cancelled jobs, including parents. See also `Queue.cancel_batch()`.
         """
-        return self._store().queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
+        return int(self._cancel("cancel_batch", job_id))
 
     async def acancel_batch(self, job_id: int) -> int:
         """The async version of `Task.cancel_batch()`."""
-        store = await self._async_store()
-        return await store.queue(self.queue).cancel_batch(job_id, tx=self._options.get("tx"))
+        return int(await self._acancel("cancel_batch", job_id))
 
     def schedule(
         self, key: str | int | UUID, when: str | Cron | Daily, /, *args: P.args, **kwargs: P.kwargs

@@ -26,6 +26,7 @@ SECRET_KEY = "torture"
 INSTALLED_APPS = ["alkstore.django", "tests.torture.django_project"]
 TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend", "QUEUES": list(QUEUES)}}
 
+ALKSTORE_INHERIT_TENANT = True
 ALKSTORE_HISTORY = 2**31 - 1
 ALKSTORE_LIFESPANS = ["tests.torture.app_tasks.open_journal"]
 ALKSTORE_LIMITS = {
