@@ -37,7 +37,9 @@ class ClaimedJob:
     keeps `deadline` from being optimistic however long the reply takes.
     """
 
-    on_end: Callable[[Any], None] | None = None  # of its route
+    on_end: Callable[..., None] | None = None  # of its route; logs the attempt of a task
+    on_killed: Callable[[Any], None] | None = None
+    has_failure_log = False  # the task's failure has been logged, or its message awaits the reply
 
     def __init__(
         self, job: JobHandle[Any], requested_at: float, activity: QueueActivity | None = None

@@ -210,7 +210,10 @@ def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
 def finish_failed(
     result: TaskResult, error: BaseException, level: int, at: datetime | None = None
 ) -> None:
-    """Send task_finished for a failure, which Django logs at this level."""
+    """Send task_finished for a failure, which Django logs at this level.
+
+    `at` is the time of a death that no worker has seen.
+    """
     path, traceback = f"{type(error).__module__}.{type(error).__qualname__}", error.__traceback__
     text = "".join(format_exception(error))
     result.errors.append(TaskError(exception_class_path=path, traceback=text))
@@ -219,4 +222,4 @@ def finish_failed(
         raise error
     except BaseException:  # receivers read the exception from sys.exc_info()
         error.with_traceback(traceback or error.__traceback__)
-        send_finished(type(result.task.get_backend()), result, level)
+        send_finished(type(result.task.get_backend()), result, level, is_logged=at is None)

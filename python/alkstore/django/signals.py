@@ -11,14 +11,17 @@ from typing import Any
 from asgiref.sync import async_to_sync, iscoroutinefunction
 from django.dispatch import Signal
 
-from ..taskcore.execution.attempts import log
+from ..taskcore.execution.attempts import log, running_job
 from . import framework
 from .backport import outdated_version
 
 _LOGGING_MODULES = ("django.tasks.signals", "django_tasks.signals")
 
-# The ID of the result that task_finished is being sent for, and the log level of its failure.
-_finishing: ContextVar[tuple[str, int] | None] = ContextVar("alkstore.finishing", default=None)
+# The ID of the result that task_finished is being sent for, the log level of its failure, and
+# whether the worker logs this ending too.
+_finishing: ContextVar[tuple[str, int, bool] | None] = ContextVar(
+    "alkstore.finishing", default=None
+)
 
 
 def send_enqueued(sender: type, result: Any) -> None:
@@ -32,9 +35,11 @@ def send_started(sender: type, result: Any) -> None:
         signal.send(sender, task_result=result)
 
 
-def send_finished(sender: type, result: Any, failure_level: int = logging.ERROR) -> None:
+def send_finished(
+    sender: type, result: Any, failure_level: int = logging.ERROR, *, is_logged: bool = True
+) -> None:
     """Send task_finished. A receiver that raises does not change the outcome of the attempt."""
-    token = _finishing.set((result.id, failure_level))
+    token = _finishing.set((result.id, failure_level, is_logged))
     responses = []
     try:
         for signal in _signals("task_finished", sender):
@@ -103,5 +108,20 @@ def _adjust_failure(record: logging.LogRecord) -> bool:
     return logging.getLogger(record.name).isEnabledFor(record.levelno)
 
 
-logging.getLogger("django.tasks").addFilter(_adjust_failure)
-logging.getLogger("django_tasks").addFilter(_adjust_failure)
+def _mark_duplicate(record: logging.LogRecord) -> bool:
+    """Keep Django's messages about an attempt out of the worker's default log, which has its own.
+
+    The project's handlers still get them.
+    """
+    if finishing := _finishing.get():
+        logged_id = finishing[2] and finishing[0]
+    else:
+        logged_id = (job := running_job()) is not None and str(job.id)
+    if logged_id and logged_id in (record.args or ()):
+        record._alkstore_duplicate = True
+    return True
+
+
+for _name in ("django.tasks", "django_tasks"):
+    logging.getLogger(_name).addFilter(_adjust_failure)
+    logging.getLogger(_name).addFilter(_mark_duplicate)

@@ -121,7 +121,7 @@ class Log(logging.Handler):
     def emit(self, entry):
         if found := re.match(r"task (\w+) \(.*?\) (?:was )?(\w+)", entry.getMessage()):
             record(found[1], "log", found[2])
-        elif found := re.match(r"job (\d+) .* is dead", entry.getMessage()):
+        if found := re.search(r"job (\d+)\b.* is dead", entry.getMessage()):
             record(int(found[1]), "logged as dead", "yes")
 
 

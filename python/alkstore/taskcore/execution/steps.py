@@ -20,7 +20,7 @@ from .middleware import Middleware, TaskContext, applied, applied_async
 from .results import AttemptResult
 
 if TYPE_CHECKING:
-    from ...worker.outcomes import Outcome
+    from ...worker.outcomes import Failure, Outcome
 
 
 def wraps_async(function: Callable[..., Any]) -> bool:
@@ -118,15 +118,19 @@ class Steps:
         return TaskContext(self.name, queue, job, metadata, tenant=tenant)
 
 
-def log_attempt(name: str, outcome: Outcome) -> None:
-    """Log a concluded outcome. The worker logs any traceback, but without the task's name."""
+def log_attempt(name: str, outcome: Outcome, failure: Failure | None = None) -> None:
+    """Log the end of an attempt once: with its `failure`, or else when it has been concluded."""
     claimed, level = outcome.claimed, logging.INFO
     job, (kind, is_requested) = claimed.job, outcome.raised or (None, False)
-    if outcome.call == "ack":
+    if failure and failure.is_dead:
+        ending, level = "failed permanently and is dead after", logging.ERROR
+    elif outcome.call == "ack":
         ending = "succeeded in"
     elif outcome.is_lost:
         ending = "was cancelled or lost its claim after"
     elif outcome.call != "release":
+        if claimed.has_failure_log and not failure:
+            return
         ending = "failed with %s after" if kind else "failed after"
         level = logging.INFO if is_requested else logging.WARNING
     elif outcome.delay_s is not None or job._is_settling:
@@ -134,12 +138,22 @@ def log_attempt(name: str, outcome: Outcome) -> None:
     else:
         return  # the worker has released the job, and has logged why
     if log.isEnabledFor(level):
-        details = name, job.id, job.counted_attempt, *([kind] if "%s" in ending else ())
-        duration_s = (claimed.returned_at or monotonic()) - claimed.called_at
+        message = f"task %s (job %d, attempt %d) {ending} %.3f s"
+        details = [name, job.id, job.counted_attempt, *([kind] if "%s" in ending else ())]
+        details.append((claimed.returned_at or monotonic()) - claimed.called_at)
+        if failure:
+            message += " in queue %r"
+            details.append(job.queue)
+        if outcome.retry_at and not outcome.is_lost:
+            message += ", retry at %s"
+            details.append(f"{outcome.retry_at:%Y-%m-%dT%H:%M:%SZ}")
+        if failure:
+            message += ": %s"
+            details.append(failure.reason)
         token = _current_job.set(job)  # for log filters
         try:
-            message = f"task %s (job %d, attempt %d) {ending} %.3f s"
-            outcome.log_ending(log, level, message, *details, duration_s)
+            error = failure.error if failure else None
+            outcome.log_ending(log, level, message, *details, error=error)
         finally:
             _current_job.reset(token)
 

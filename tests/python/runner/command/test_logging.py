@@ -22,5 +22,5 @@ def test_a_logging_configuration_does_not_silence_the_worker(project, setup, opt
     project.enqueue("fail", max_attempts=1)
     worker = project.start("--burst", *options)
     assert worker.status() == 0
-    for text in ("failed with ValueError", "is dead after attempt 1", "Traceback"):
+    for text in ("(job 1, attempt 1) failed", "permanently and is dead", "Traceback"):
         assert worker.log.count(text) == 1, worker.log
