@@ -6,6 +6,7 @@ import argparse
 from collections.abc import Sequence
 
 from ..errors import InvalidOption
+from ..ops.formatting import condition_named, status_word
 from ..ops.job_filter import JobFilter
 from ..ops.timestamps import past_time, to_unix
 from .arguments import add_queue, describe_queue, queue_name
@@ -26,11 +27,19 @@ def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence
         action="store_true",
         help="search all queues and outboxes, or with --tenant all its queues; omit QUEUE",
     )
+    words = ", ".join(map(status_word, conditions))
+
+    def condition(word: str) -> str:
+        if condition_named(word) not in conditions:
+            raise argparse.ArgumentTypeError(f"invalid choice: {word!r} (choose from {words})")
+        return condition_named(word)
+
     command.add_argument(
         "--condition",
+        type=condition,
         choices=conditions,
         metavar="NAME",
-        help=f"select jobs in this condition: {', '.join(conditions)}",
+        help=f"select jobs in this condition: {words}",
     )
     command.add_argument("--id", type=int, metavar="ID", help="select the job with this ID")
     for name, (metavar, help_text) in _TEXT_FILTERS.items():

@@ -118,7 +118,7 @@ def stats(path: str, **output: Any) -> None:
 @_existing_database_path
 @click.argument("queue", required=False)
 def jobs(path: str, queue: str | None, **output: Any) -> None:
-    """List pending, running and dead jobs, optionally only those in QUEUE"""
+    """List waiting, running and dead jobs, optionally only those in QUEUE"""
     _print_jobs(path, "alkstore_jobs", JobFilter(queue), output)
 
 

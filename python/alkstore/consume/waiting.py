@@ -9,6 +9,7 @@ adds nothing to an ack.
 from __future__ import annotations
 
 import asyncio
+import logging
 import math
 import os
 import threading
@@ -18,7 +19,7 @@ from contextlib import closing, suppress
 from time import monotonic, sleep
 from typing import Any
 
-from ..calls.arguments import Duration, any_seconds, integer, seconds, sized_name
+from ..calls.arguments import Duration, any_seconds, integer, seconds, sized_name, split_tenant
 from ..calls.status import Status
 from ..engines.interface import BaseStore
 from ..errors import Busy, Unavailable, is_missing_privilege
@@ -37,9 +38,17 @@ _LAST_READ_S = 0.25
 _HUNG_S, _MAX_THREADS = 2.0, 3
 _IDS_PER_SHARD = 10**14  # alkstore_front.id_range()
 
+log = logging.getLogger("alkstore")
+_explained_queues: set[str] = set()
+
 
 def wait(
-    store: BaseStore[Any], queue: str | None, job_id: int, timeout_s: Duration | None
+    store: BaseStore[Any],
+    queue: str | None,
+    job_id: int,
+    timeout_s: Duration | None,
+    *,
+    warns: bool = True,
 ) -> Status[Any]:
     """Return a job's status once it is succeeded, dead, cancelled or unknown.
 
@@ -52,7 +61,7 @@ def wait(
     with closing(_sleeps(store, waiter)) as sleeps:
         for sleep_s in sleeps:
             finished.wait(sleep_s)
-    return waiter.outcome()
+    return _warn_if_unknown(queue, waiter.outcome()) if warns else waiter.outcome()
 
 
 async def await_job(
@@ -71,7 +80,20 @@ async def await_job(
             with suppress(TimeoutError):
                 async with asyncio.timeout(sleep_s):
                     await finished.wait()
-    return waiter.outcome()
+    return _warn_if_unknown(queue, waiter.outcome())
+
+
+def _warn_if_unknown(queue: str | None, status: Status[Any]) -> Status[Any]:
+    """Warn once for each queue, because a caller may take the end of the wait for a success."""
+    name = split_tenant(queue or "")[0]
+    if status.state == "unknown" and name not in _explained_queues:
+        _explained_queues.add(name)
+        log.warning(
+            "the wait for job %d ended because the job is unknown: commit the enqueue before you "
+            "wait, and turn on history to see jobs that have ended",
+            status.job_id,
+        )
+    return status
 
 
 def time_limit(timeout_s: Duration | None) -> float:

@@ -41,7 +41,7 @@ def find_completed(
     """
     if filter.key is not None or filter.error is not None:
         raise InvalidOption(
-            "invalid_option: completed jobs have no key or error, so remove those two filters"
+            "invalid_option: succeeded jobs have no key or error, so remove those two filters"
         )
     deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
     search = f"completed {filter!a}"

@@ -17,11 +17,30 @@ _ESCAPES = re.compile(r"(?P<unicode>(?:\\u[0-9a-fA-F]{4})+)|\\.", re.DOTALL)
 # A truncated column keeps this width even if the table then overflows the terminal.
 _MIN_COLUMN_WIDTH = 12
 
+# The views, JSON and URLs have older names for the states of get_status().
+_STATUS_WORDS = {
+    "pending": "waiting",
+    "processing": "running",
+    "started": "running",
+    "done": "succeeded",
+    "completed": "succeeded",
+}
+
 
 class Column(NamedTuple):
     title: str
     right: bool = False
     truncate: Callable[[str, int], str] | None = None  # shortens a cell; None means never
+
+
+def status_word(name: str) -> str:
+    """Return the word that people see for a state, a condition or an outcome."""
+    return _STATUS_WORDS.get(name, name)
+
+
+def condition_named(word: str) -> str:
+    """Return the condition that a filter selects, which may be given as a `status_word`."""
+    return {"running": "processing", "succeeded": "completed", "done": "completed"}.get(word, word)
 
 
 def printable(text: str) -> str:

@@ -6,6 +6,7 @@ from dataclasses import dataclass, field
 
 from ..calls.arguments import integer_or_none, short_repr
 from ..errors import InvalidOption
+from .formatting import status_word
 from .json_text import ESCAPED_BACKSLASH, TASK_CHARS, json_pattern
 from .views import COUNTS, Views
 
@@ -38,7 +39,8 @@ class JobFilter:
     def __post_init__(self) -> None:
         if self.condition is not None and self.condition not in CONDITIONS:
             raise InvalidOption(
-                f"invalid_option: condition must be one of {', '.join(CONDITIONS)}, "
+                "invalid_option: condition must be one of "
+                f"{', '.join(map(status_word, CONDITIONS))}, "
                 f"not {short_repr(self.condition)}"
             )
         integer_or_none("job_id", self.job_id)
@@ -46,8 +48,8 @@ class JobFilter:
             _check_text(name, getattr(self, name))
         if self.has_period and self.condition not in (None, "dead"):
             raise InvalidOption(
-                "invalid_option: since and before select dead or completed jobs, "
-                f"not {self.condition} jobs"
+                "invalid_option: since and before select dead or succeeded jobs, "
+                f"not {status_word(str(self.condition))} jobs"
             )
         if self.since is not None and self.before is not None and self.since >= self.before:
             raise InvalidOption("invalid_option: 'since' must be an earlier time than 'before'")

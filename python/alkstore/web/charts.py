@@ -88,7 +88,7 @@ class Chart:
 
 
 def runs_chart(periods: range, done: Sequence[int], failed: Sequence[int]) -> Chart:
-    series = [Series("Completed", "main", done), Series("Failed", "failures", failed)]
+    series = [Series("Succeeded", "main", done), Series("Failed", "failures", failed)]
     period, _ = _TIME_AXES[periods.step]
     return Chart(f"Runs per {period}", periods, series if any(done) or any(failed) else [])
 

@@ -23,6 +23,7 @@ from ..ops.cache import QueryCache
 from ..ops.claims import held_claims
 from ..ops.completed_jobs import find_completed
 from ..ops.connections import connect_views
+from ..ops.formatting import condition_named
 from ..ops.job_batches import describe_batch, find_batch, list_children
 from ..ops.job_filter import JobFilter
 from ..ops.job_samples import Count, count_jobs, suggest_names
@@ -307,7 +308,7 @@ def _job_page(cache: CachedViews, params: QueryParams) -> Context:
     if context is None:
         raise HTTPException(
             404,
-            "Job not found. Jobs are deleted when they are completed, cancelled or discarded, and "
+            "Job not found. Jobs are deleted when they succeed or are cancelled or discarded, and "
             "can then be found only while their queue's history keeps them.",
         )
     return context
@@ -425,6 +426,8 @@ def parse_filter(
             raise HTTPException(400, f"The parameter '{name}' is repeated. Give it only once.")
     # A browser also submits the fields that were left empty.
     criteria = {name: params[name] for name in _CRITERIA if params.get(name)}
+    if "condition" in criteria:
+        criteria["condition"] = condition_named(criteria["condition"])
     if not payloads and criteria.keys() & {"task", "payload"}:
         raise HTTPException(
             400,
@@ -435,7 +438,7 @@ def parse_filter(
     job_id = parse_id(criteria["id"]) if "id" in criteria else None
     if texts.get("condition") == "completed":
         if not completed:
-            raise HTTPException(400, "Completed jobs cannot be changed. Select another condition.")
+            raise HTTPException(400, "Succeeded jobs cannot be changed. Select another condition.")
         del texts["condition"]
     with bad_request():
         if "queue" in texts and "tenant" in texts:

@@ -15,7 +15,14 @@ from markupsafe import Markup, escape
 from ..calls.arguments import queue_argument
 from ..calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ..engines.installers import SCHEMA_VERSION
-from ..ops.formatting import decode_escapes, format_duration, format_utc, printable, relative_time
+from ..ops.formatting import (
+    decode_escapes,
+    format_duration,
+    format_utc,
+    printable,
+    relative_time,
+    status_word,
+)
 from ..ops.schedules import local_time
 from ..ops.task_stats import describe_slowdown, format_ms, format_rate, task_label
 from ..ops.views import Row, describe_limit
@@ -50,6 +57,7 @@ def create_renderer(**settings: Any) -> Renderer:
         "local_time": local_time,
         "ms": format_ms,
         "rate": format_rate,
+        "status_word": status_word,
         "task_label": task_label,
         "number": _number,
         "verbatim": _verbatim,

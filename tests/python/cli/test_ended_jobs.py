@@ -83,9 +83,10 @@ def test_completed_jobs_are_listed_newest_first(command, store, clock):
     assert [json.loads(job["payload"])["task"] for job in rows(command, line)] == [*"cba"]
     assert ids(command, f"{line} --since 2h") == done[:2]
     assert ids(command, f"{line} --before 2h") == done[2:]
+    assert ids(command, line.replace("completed", "succeeded")) == done
     assert ids(command, f"{line} --tenant t") == ids(command, f"{line} --task b") == [done[1]]
     output = command(*line.split(), "--limit", "1")[1]
-    assert output.split()[:6] == ["ID", "TASK", "COMPLETED", "ATTEMPT", "WORKER", "PAYLOAD"]
+    assert output.split()[:6] == ["ID", "TASK", "SUCCEEDED", "ATTEMPT", "WORKER", "PAYLOAD"]
     assert ids(command, f"{line} {re.search('--after=[^,]+', output)[0]}") == done[1:]
 
 

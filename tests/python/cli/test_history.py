@@ -76,7 +76,7 @@ def test_get_shows_a_finished_job_with_every_attempt(command, queue, clock):
     assert command("get", "1")[1].splitlines() == [
         "job_id      1",
         "queue       q",
-        "state       done",
+        "state       succeeded",
         "attempts    4",
         "worker_id   d",
         "run_at      2001-09-09 01:46:53 UTC, now",
@@ -94,7 +94,7 @@ def test_get_shows_a_finished_job_with_every_attempt(command, queue, clock):
         "attempt 3: dead after <1s on c, at 2001-09-09 01:46:53 UTC, now",
         "  no",
         "revived",
-        "attempt 4: done after <1s on d, at 2001-09-09 01:46:53 UTC, now",
+        "attempt 4: succeeded after <1s on d, at 2001-09-09 01:46:53 UTC, now",
     ]
     assert command("get", "other", "1")[0] == 3
 

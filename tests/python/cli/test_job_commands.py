@@ -21,7 +21,7 @@ def test_get(command: Command, store: alkstore.Store, clock: Clock) -> None:
         """\
 job_id                1
 queue                 emails
-state                 processing, lapsed
+state                 waiting, lapsed
 priority              0
 attempts              1 of 3
 visibility_timeout_s  60
@@ -38,9 +38,9 @@ payload
         "",
     )
     assert command("get", "emails", "2")[1].splitlines()[2] == "state                 dead"
-    assert command("get", "emails", "5")[1].splitlines()[2] == "state                 processing"
+    assert command("get", "emails", "5")[1].splitlines()[2] == "state                 running"
     assert (
-        command("get", "emails", "8")[1].splitlines()[2] == "state                 pending, delayed"
+        command("get", "emails", "8")[1].splitlines()[2] == "state                 waiting, delayed"
     )
 
 
@@ -226,7 +226,7 @@ def test_cancel(command: Command, store: alkstore.Store) -> None:
     assert command("cancel", "q", "2") == (0, "cancelled job 2 in queue q\n", "")
     assert command("cancel", "q", "3", "--json") == (0, '{"queue": "q", "job_id": 3}\n', "")
     for number in (1, 2, 4):
-        says = f"alkstore: no pending or running job {number} in queue q\n"
+        says = f"alkstore: no waiting or running job {number} in queue q\n"
         assert command("cancel", "q", str(number)) == (3, "", says)
         assert command("cancel", "q", str(number), "--json") == (3, "", says)
     assert queue.get_job(1) is not None

@@ -44,6 +44,7 @@ def listed(command):
 def test_filters_select_jobs(listed):
     expected = {
         "jobs mail --condition processing": [4],
+        "jobs mail --condition running": [4],
         "jobs mail --task app.send": [4, 6],
         "jobs mail --task app.send --condition any": [1, 4, 6],
         "jobs mail --key ann": [6],
@@ -111,7 +112,7 @@ def test_changes_apply_to_the_matching_jobs(command, listed):
 @sqlite_only
 def test_changes_ask_for_confirmation(command, listed, monkeypatch):
     for line, question in {
-        "cancel mail --all": "Permanently delete 3 pending or running jobs from queue mail?",
+        "cancel mail --all": "Permanently delete 3 waiting or running jobs from queue mail?",
         "cancel --all-queues --condition ready": "Permanently delete 3 ready jobs from all queues?",
         "revive mail --key ann": "Retry 1 dead job in queue mail?",
         "discard --all-queues --all": "Permanently delete 3 dead jobs from all queues?",

@@ -160,10 +160,10 @@ def test_stats_has_a_limit_column(command, store, clock):
     store.queue("full").enqueue_batch([1, 2])
     store.queue("full").claim_one("w")
     assert command("stats")[1].splitlines() == [
-        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN  LIMIT",
-        "free       1     now        -           -        -         -  -",
-        "full       1     now        -           1        -         -  held: 1 at once",
-        "idle       -       -        -           -        -         -  10 per 5 seconds",
+        "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  LIMIT",
+        "free       1     now        -        -        -         -  -",
+        "full       1     now        -        1        -         -  held: 1 at once",
+        "idle       -       -        -        -        -         -  10 per 5 seconds",
     ]
 
 

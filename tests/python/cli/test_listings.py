@@ -18,9 +18,9 @@ def test_stats(command: Command, store: alkstore.Store, clock: Clock) -> None:
     assert command("stats") == (
         0,
         """\
-QUEUE    READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN  LAPSED  EXPIRED  DEAD
-emails       2     20s        2           1        1        12       1        1     1
-reports      -       -        1           -        -         -       -        -     -
+QUEUE    READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  LAPSED  EXPIRED  DEAD
+emails       2     20s        2        1        1        12       1        1     1
+reports      -       -        1        -        -         -       -        -     -
 """,
         "",
     )
@@ -35,8 +35,8 @@ def test_stats_shows_idle_workers_and_the_last_full_minute(
     clock.advance(20)  # a minute begins
     lines = command("stats")[1].splitlines()
     assert lines == [
-        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
-        "q          -       -        -           -        2        12",
+        "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN",
+        "q          -       -        -        -        2        12",
     ]
     clock.advance(59)
     assert command("stats")[1].splitlines()[1].split()[-2:] == ["-", "12"]
@@ -55,12 +55,12 @@ def test_waiting_jobs_are_counted_and_listed_in_serial_order(
     queue.enqueue(4, expires_s=5)
     clock.advance(6)
     assert command("stats")[1].splitlines()[:2] == [
-        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN  WAITING  EXPIRED",
-        "q          -       -        1           1        -         -        2        1",
+        "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  WAITING  EXPIRED",
+        "q          -       -        1        1        -         -        2        1",
     ]
     listed = [line.split()[:3] for line in command("jobs", "q")[1].splitlines()[1:]]
     assert [(id, state) for id, state, _ in listed] == [
-        *(("4", "delayed"), ("1", "processing")),
+        *(("4", "delayed"), ("1", "running")),
         *(("2", "waiting"), ("3", "waiting"), ("5", "expired")),
     ]
 
@@ -74,9 +74,9 @@ def test_stats_of_paused_queues(command: Command, store: alkstore.Store, clock: 
     assert command("stats") == (
         0,
         """\
-QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN
-a          1  paused        -           -        -         -
-b          -  paused        -           -        -         -
+QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN
+a          1  paused        -        -        -         -
+b          -  paused        -        -        -         -
 """,
         "",
     )
@@ -172,14 +172,14 @@ def test_jobs_are_listed_in_claim_order(
     assert command("jobs", "emails") == (
         0,
         """\
-ID  STATE       WHEN        ATTEMPTS  PRIORITY  WORKER/ERROR      PAYLOAD
- 6  ready       20s ago          0/3         5                    {"to": 6}
- 1  lapsed      1m ago           1/3         0  host-1:71         {"to": 1}
- 7  ready       20s ago          0/3         0                    {"to": 7}
- 8  delayed     in 30s           0/3         0                    {"to": 8}
- 5  processing  in 40s           1/3         9  host-2:5          {"to": 5}
- 3  delayed     in 1h 58m        1/3         0  no route to host  {"to": 3}
- 4  expired     1m 30s ago       0/3         0                    {"to": 4}
+ID  STATE    WHEN        ATTEMPTS  PRIORITY  WORKER/ERROR      PAYLOAD
+ 6  ready    20s ago          0/3         5                    {"to": 6}
+ 1  lapsed   1m ago           1/3         0  host-1:71         {"to": 1}
+ 7  ready    20s ago          0/3         0                    {"to": 7}
+ 8  delayed  in 30s           0/3         0                    {"to": 8}
+ 5  running  in 40s           1/3         9  host-2:5          {"to": 5}
+ 3  delayed  in 1h 58m        1/3         0  no route to host  {"to": 3}
+ 4  expired  1m 30s ago       0/3         0                    {"to": 4}
 """,
         "",
     )
@@ -270,7 +270,7 @@ def test_released_claims_do_not_count_as_attempts(command: Command, store: alkst
 
 def test_no_jobs(command: Command, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
-    assert command("jobs", "p\x1b") == (0, "no pending or running jobs in queue p\\x1b\n", "")
+    assert command("jobs", "p\x1b") == (0, "no waiting or running jobs in queue p\\x1b\n", "")
     assert command("dead", "q") == (0, "no dead jobs in queue q\n", "")
     assert command("jobs", "p", "--json") == (0, "", "")
     assert command("dead", "q", "--json") == (0, "", "")
@@ -378,9 +378,9 @@ def test_columns_line_up_under_wide_characters(command: Command, store: alkstore
         store.queue(name).enqueue(1, delay_s=60)
     # A terminal takes two cells for 中, and none for a combining accent. No name is cut.
     assert command("stats")[1].splitlines() == [
-        f"QUEUE{' ' * 65}  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
+        f"QUEUE{' ' * 65}  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN",
         *(
-            f"{name}      -       -        1           -        -         -"
+            f"{name}      -       -        1        -        -         -"
             for name in ("e\u0301" + " " * 69, "x" * 70, "中" * 35, "中文" + " " * 66)
         ),
     ]

@@ -41,7 +41,7 @@ def test_enqueue_lines_is_all_or_nothing(
     assert error.startswith("alkstore: line 4: invalid_payload: ")
     assert command("jobs", "mail", "--outbox") == (
         0,
-        "no pending or running jobs in outbox mail\n",
+        "no waiting or running jobs in outbox mail\n",
         "alkstore: warning: outbox mail has no jobs or workers; "
         "did you mean mail (without --outbox)?\n",
     )
@@ -87,7 +87,7 @@ def test_cancel_affects_only_the_outbox(command: Command, mail: alkstore.Outbox)
     says = f'{{"queue": "{MAIL}", "job_id": 3}}\n'
     assert command("cancel", "mail", "3", "--outbox", "--json") == (0, says, "")
     for number in (1, 2):
-        says = f"alkstore: no pending or running job {number} in outbox mail\n"
+        says = f"alkstore: no waiting or running job {number} in outbox mail\n"
         assert command("cancel", "mail", f"{number}", "--outbox") == (3, "", says)
 
 

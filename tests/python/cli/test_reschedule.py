@@ -33,7 +33,7 @@ def test_one_job_that_is_not_pending_leaves_all_jobs_unchanged(command, store, c
     queue = store.queue("q")
     queue.enqueue_batch([1, 2])
     queue.claim_one("w")
-    says = "alkstore: no pending job 1 in queue q; no jobs were rescheduled\n"
+    says = "alkstore: no waiting job 1 in queue q; no jobs were rescheduled\n"
     assert command("reschedule", "q", "1", "2", "--priority", "5") == (3, "", says)
     assert timings(queue, [2]) == [(0, 0)]
 

@@ -52,8 +52,8 @@ def test_a_pipe_gets_one_table_per_refresh(target: str, store: alkstore.Store) -
         block = [
             "2001-09-09 01:46:40 UTC, every 0.05 s",
             "",
-            "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
-            "q          1     now        -           -        -         -",
+            "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN",
+            "q          1     now        -        -        -         -",
             "",
         ]
         assert [process.stdout.readline().rstrip("\n") for _ in range(10)] == block * 2
@@ -142,8 +142,8 @@ def test_a_terminal_is_redrawn_within_its_height(screen: Screen, store: alkstore
     assert screen.until("QUEUE") == [
         "2001-09-09 01:46:40 UTC, every 0.05 s",
         "",
-        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
-        "q          1     now        -           -        -         -",
+        "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN",
+        "q          1     now        -        -        -         -",
     ]
     for number in range(6):
         store.queue(f"q{number}").enqueue(1)
@@ -160,11 +160,11 @@ def test_a_terminal_truncates_long_names_to_fit_the_counts(
     for name in ("notifications-for-mail-bulk", "notifications-for-mail-urgent", "通知" * 20):
         store.queue(name).enqueue(1)
     assert screen.until("通知通")[2:7] == [
-        "QUEUE                      READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN",
-        "notification…or-mail-bulk      1     now        -           -        -         -",
-        "notification…-mail-urgent      1     now        -           -        -         -",
-        "q                              1     now        -           -        -         -",
-        "通知通知通知…通知通知通知      1     now        -           -        -         -",
+        "QUEUE                         READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN",
+        "notifications-for-mail-bulk       1     now        -        -        -         -",
+        "notifications-…r-mail-urgent      1     now        -        -        -         -",
+        "q                                 1     now        -        -        -         -",
+        "通知通知通知通…通知通知通知       1     now        -        -        -         -",
     ]
 
 

@@ -38,14 +38,14 @@ def test_stats_and_metrics_have_one_row_for_a_queue_and_its_tenants(command, sto
     queue.tenant("new").enqueue(1)
     clock.advance(5)
     assert command("stats")[1].splitlines() == [
-        "QUEUE  READY  OLDEST  DELAYED  PROCESSING  WORKERS  DONE/MIN  TENANTS  LIMIT",
-        "q          7      5s        -           1        -         -        3  "
+        "QUEUE  READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  TENANTS  LIMIT",
+        "q          7      5s        -        1        -         -        3  "
         "each tenant 1 at once; 1 of 3 tenants held",
     ]
     assert command("stats", "q", "--limit", "2")[1].splitlines() == [
-        "TENANT  READY  OLDEST  DELAYED  PROCESSING  LIMIT",
-        "big         4  1m 35s        -           1  held: 1 at once",
-        "off         2  paused        -           -  1 at once",
+        "TENANT  READY  OLDEST  DELAYED  RUNNING  LIMIT",
+        "big         4  1m 35s        -        1  held: 1 at once",
+        "off         2  paused        -        -  1 at once",
     ]
     [idle] = objects(command("stats", "q", "--tenant", "idle", "--json")[1])[0]["tenants"]
     assert (idle["queue"], idle["rate"], idle["inherited"]) == ("q/tenant=idle", 5, False)

@@ -2,12 +2,16 @@
 
 from __future__ import annotations
 
+import json
 from collections.abc import Iterator
+from dataclasses import asdict
 from types import ModuleType
 
 import pytest
+from fastapi.encoders import jsonable_encoder
+from pydantic import TypeAdapter
 
-from alkstore import Store
+from alkstore import Status, Store
 from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
@@ -25,11 +29,32 @@ def test_each_parent_runs_after_its_children(page: ModuleType, store: Store) -> 
     assert drain(page.app, queues=["default"]) == 1  # import_file
     assert [payload["args"][0] for payload in enqueued(store, "rows")] == list(range(203))
     page.app.worker(queues=["rows"], burst=True).run()
-    assert page.finish.get_progress(page.job_id).remaining == 0
+    assert page.finish.get_status(page.job_id).batch.remaining == 0
     assert drain(page.app) == 4
-    first, last = page.progress, page.finish.get_progress(page.job_id)
-    assert (first.state, first.succeeded, first.total) == ("waiting", 0, 200)
-    assert (last.state, last.succeeded, last.total) == ("done", 200, 200)
+    first, last = page.status, page.finish.get_status(page.job_id)
+    assert (first.state, first.batch.succeeded, first.batch.total) == ("waiting", 0, 200)
+    assert (last.state, last.batch.succeeded, last.batch.total) == ("succeeded", 200, 200)
+
+
+def test_the_counts_survive_json(page: ModuleType) -> None:
+    counts = {"remaining": 200, "dead": 0, "cancelled": 0, "total": 200, "succeeded": 0}
+    for text in (
+        json.dumps(asdict(page.status), default=str),
+        json.dumps(jsonable_encoder(page.status)),
+        TypeAdapter(Status[None]).dump_json(page.status),
+    ):
+        assert json.loads(text)["batch"] == {**counts, "state": "waiting"}
+
+
+def test_the_caller_of_a_pipeline_sees_that_step_two_died(page: ModuleType, store: Store) -> None:
+    good, bad = page.process("talk.mov"), page.process("talk.txt")
+    page.app.worker(queues=["videos"], burst=True).run()
+    status = page.pipeline.wait(good, timeout_s=60)
+    assert (status.state, status.batch.succeeded) == ("succeeded", 3)
+    status = page.pipeline.wait(bad, timeout_s=60)
+    [step] = store.queue("videos").get_children(bad)
+    assert (status.state, status.batch.total) == ("dead", 2)
+    assert status.error == f"job {step.job_id} is dead: cannot convert talk.txt"
 
 
 def test_sql_creates_and_continues_a_batch(store: Store, engine: str, target: str) -> None:

@@ -62,7 +62,7 @@ def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     page = seen(target, "/tasks")
     assert "resize is 4\N{MULTIPLICATION SIGN} slower." in page.text
     assert page.rows[2] == ["email", "q", "", "100", "10%", "8ms", "8ms", "8ms", "-"]
-    assert "2001-09-13 01:00 Completed: 120, Failed: 10 (so far)" in page.text
+    assert "2001-09-13 01:00 Succeeded: 120, Failed: 10 (so far)" in page.text
     assert seen(target, "/tasks?sort=failures").rows[1][0] == "email"
     text = seen(target, "/task?queue=q&task=resize&span=week").text
     assert (

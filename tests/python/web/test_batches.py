@@ -62,7 +62,7 @@ def test_batches_are_listed_by_state_with_their_progress(store, target, monkeypa
     reports.pause()
     batch(store, 3, "other/tenant=a", payload={"task": "summarize"})
     parts.claim_one("w").fail("no")
-    assert listed("state=finished") == [["1 reports", "done", "1 of 1 succeeded"]]
+    assert listed("state=finished") == [["1 reports", "succeeded", "1 of 1 succeeded"]]
     assert listed("state=dead") == [["3 reports", "dead", "1 of 1 succeeded"]]
     last = [["7 summarize other/tenant=a", "waiting", "0 of 3 succeeded, 1 dead"]]
     assert listed("queue=other") == listed("tenant=a") == listed("after=5") == last

@@ -180,7 +180,7 @@ def test_find_and_cancel_jobs_without_javascript(browser, store, clock, target):
         row.get_by_role("link", name="4", exact=True).click()
         expect(page.get_by_role("checkbox")).to_have_count(4)
         page.get_by_role("link", name=str(running[1].id), exact=True).click()
-        expect(page.get_by_role("heading", level=1)).to_have_text("emails job 2 processing")
+        expect(page.get_by_role("heading", level=1)).to_have_text("emails job 2 running")
 
         page.get_by_role("link", name="Jobs", exact=True).click()
         page.get_by_role("link", name="Ready").click()

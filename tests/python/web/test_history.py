@@ -1,4 +1,4 @@
-"""Completed jobs, attempts, tabs, suggestions and "Run now" on the dashboard."""
+"""Succeeded jobs, attempts, tabs, suggestions and "Run now" on the dashboard."""
 
 import re
 
@@ -46,11 +46,13 @@ def test_tabs_count_each_condition(app, store, clock):
     trouble(store, clock)
     complete(recorded(store, "other"), 1)
     assert tabs(get(app, "jobs?queue=emails")) == (
-        "Ready 2 Delayed 2 Waiting 0 Processing 1 Lapsed 1 Expired 1 Dead 1 Completed 0"
+        "Ready 2 Delayed 2 Waiting 0 Running 1 Lapsed 1 Expired 1 Dead 1 Succeeded 0"
     )
-    assert tabs(get(app, "jobs")).endswith("Dead 1 Completed 1")
+    for word in ("running", "processing"):
+        assert ids(get(app, f"jobs?condition={word}")) == [5]
+    assert tabs(get(app, "jobs")).endswith("Dead 1 Succeeded 1")
     search = get(app, "jobs?error=no&payload=to")
-    assert tabs(search) == "Ready Delayed Waiting Processing Lapsed Expired Dead Completed"
+    assert tabs(search) == "Ready Delayed Waiting Running Lapsed Expired Dead Succeeded"
     assert {"jobs?payload=to&error=no&condition=dead", "jobs?payload=to&condition=completed"} <= {
         *search.links
     }
@@ -62,7 +64,7 @@ def test_large_counts_are_lower_bounds(app, store):
     store.queue("b").enqueue_batch([1, 2], serial_key="k")
     store.queue("b").claim_one("w")
     assert tabs(get(app, "jobs")) == (
-        "Ready Delayed 1,000+ Waiting 1 Processing 1+ Lapsed Expired 0 Dead 0 Completed 0"
+        "Ready Delayed 1,000+ Waiting 1 Running 1+ Lapsed Expired 0 Dead 0 Succeeded 0"
     )
 
 
@@ -102,7 +104,8 @@ def test_the_completed_tab_explains_settings_and_bad_filters(app, store):
     complete(recorded(store), 1)
     page = get(app, "jobs?condition=completed")
     assert ("History is off" in page.text, page.forms) == (False, ["jobs"])
-    assert page.rows[1] == ["1", "q", "completed", "now", "<1s", "1 Attempt 1 by w"]
+    assert page.rows[1] == ["1", "q", "succeeded", "now", "<1s", "1 Attempt 1 by w"]
+    assert get(app, "jobs?condition=succeeded").rows == page.rows
     other = get(app, "jobs?condition=completed&queue=other").text
     assert "History is off for this queue" in other
     assert "alkstore history QUEUE --keep 7d" in other
@@ -136,8 +139,8 @@ def test_a_timeline_shows_every_attempt_and_revive(app, store, clock):
     assert f"{revived} reset now Ready to run" in get(app, url).text
     queue.claim_one("d").ack()
     page = get(app, url)
-    assert f"q job {job_id} completed Task pay Argument 1" in page.text
-    assert page.text.endswith(f"{revived} reset now Attempt 4 completed after <1s on d")
+    assert f"q job {job_id} succeeded Task pay Argument 1" in page.text
+    assert page.text.endswith(f"{revived} reset now Attempt 4 succeeded after <1s on d")
     assert page.forms == []
     assert f"job?queue=q&id={job_id}" in get(app, f"jobs?id={job_id}").links
     assert ids(get(app, f"jobs?id={job_id}&condition=completed")) == [job_id]
@@ -170,8 +173,8 @@ def test_a_viewer_can_read_the_history(store, roles):
     complete(recorded(store), 1)
     viewer = client(web.app(roles.create("viewer")))
     page = get(viewer, "jobs?condition=completed")
-    assert tabs(page).endswith("Completed 1")
-    assert "Attempt 1 completed" in get(viewer, f"job?id={ids(page)[0]}").text
+    assert tabs(page).endswith("Succeeded 1")
+    assert "Attempt 1 succeeded" in get(viewer, f"job?id={ids(page)[0]}").text
 
 
 def test_the_end_of_a_task_name_finds_its_jobs(app, store):

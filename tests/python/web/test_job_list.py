@@ -103,7 +103,7 @@ def test_slow_searches_block_no_other_page(app, monkeypatch):
 def test_bad_parameters_are_explained(app, store):
     store.queue("q").enqueue(1)
     answers = {
-        "condition must be one of ready,": app.get("/jobs?condition=running"),
+        "condition must be one of ready,": app.get("/jobs?condition=busy"),
         "'1e3' is not a job ID": app.get("/jobs?id=1e3"),
         f"'{2**63}' is not a job ID": app.get(f"/jobs?id={2**63}"),
         "'!'": app.get("/jobs?after=!"),

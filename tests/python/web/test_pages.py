@@ -47,7 +47,7 @@ def test_an_empty_database(target: str, store: alkstore.Store) -> None:
     assert "Jobs/min 0 Busy handlers 0 /0 Longest wait - Dead jobs 0" in page.text
     assert page.text.endswith(" UTC No problems found. There are no jobs in any queue.")
     assert seen(target, "/dead").text.endswith("There are no dead jobs.")
-    assert seen(target, "/queue?queue=q").text.endswith("has no pending or running jobs.")
+    assert seen(target, "/queue?queue=q").text.endswith("has no waiting or running jobs.")
     assert seen(target, "/workers").rows == []
     assert seen(target, "/schedules").text.endswith("There are no schedules.")
     assert seen(target, "/streams").text.endswith("There are no streams.")
@@ -64,7 +64,7 @@ def test_the_pages_show_an_hour_of_sample_activity(
     # fmt: off
     assert page.rows == [
         ["Queue", "Last hour", "Jobs/min", "p50 run time (estimate)", "p95 run time (estimate)",
-         "Workers", "Ready", "Longest wait", "Delayed", "Processing", "Lapsed", "Dead"],
+         "Workers", "Ready", "Longest wait", "Delayed", "Running", "Lapsed", "Dead"],
         ["crm outbox", "", "", "", "", "", "1", "", "", "", "", ""],
         ["emails", "", "100", "64\u2013128 ms", "128\u2013256 ms", "2", "", "", "", "", "", "1"],
         ["imports", "", "", "", "", "2", "", "", "", "", "1", ""],
@@ -117,7 +117,7 @@ def test_findings_are_shown_with_their_remedies(target: str) -> None:
 def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -> None:
     trouble(store, clock)
     page = seen(target, "/queue?queue=emails")
-    counts = "Workers 1 Ready 2 Delayed 2 Processing 1 Lapsed 1 Expired 1 Dead 1"
+    counts = "Workers 1 Ready 2 Delayed 2 Running 1 Lapsed 1 Expired 1 Dead 1"
     assert f" emails {counts} " in page.text
     assert page.rows == [
         ["Job", "Condition", "Time", "Attempts", "Details"],
@@ -125,7 +125,7 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
         ["1", "lapsed", "lease ended 1m ago", "1/3", '{"to": 1} Claimed by host-1:71'],
         ["7", "ready", "due 20s ago", "0/3", '{"to": 7}'],
         ["8", "delayed", "due in 30s", "0/3", '{"to": 8}'],
-        ["5", "processing", "running for 20s", "1/3", '{"to": 5} Claimed by host-2:5'],
+        ["5", "running", "running for 20s", "1/3", '{"to": 5} Claimed by host-2:5'],
         ["3", "delayed", "due in 1h 58m", "1/3", '{"to": 3} no route to host'],
         ["4", "expired", "expired 1m 30s ago", "0/3", '{"to": 4}'],
     ]
@@ -154,7 +154,7 @@ def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -
         ),
         (
             5,
-            "processing",
+            "running",
             "20s ago Enqueued 20s ago Claimed by host-2:5, attempt 1 of 3 now Running for 20s. The "
             "lease expires in 40s",
         ),

@@ -16,7 +16,7 @@ from ...calls.arguments import (
 )
 from ...ops import bulk
 from ...ops.bulk import id_spool
-from ...ops.formatting import json_line, printable
+from ...ops.formatting import json_line, printable, status_word
 from ...ops.job_batches import find_batch
 from ...ops.job_filter import CONDITIONS
 from ...ops.job_order import has_tenants
@@ -134,7 +134,7 @@ def _register_changes(commands: Subparsers) -> None:
         commands,
         "cancel",
         _cancel,
-        "delete pending or running jobs",
+        "delete waiting or running jobs",
         [
             "alkstore cancel emails 7",
             "alkstore cancel reports 7 --batch",
@@ -152,7 +152,7 @@ def _register_changes(commands: Subparsers) -> None:
         action="store_true",
         help="also cancel the remaining children of job ID, including nested batches",
     )
-    _add_common(command, "cancel", "pending and running")
+    _add_common(command, "cancel", "waiting and running")
 
     command = add_command(
         commands,
@@ -187,7 +187,7 @@ def _register_reschedule(commands: Subparsers) -> None:
         commands,
         "reschedule",
         _reschedule,
-        "run pending jobs now or later, or change their priority",
+        "run waiting jobs now or later, or change their priority",
         [
             "alkstore reschedule emails 7 --now",
             "alkstore reschedule emails --error 'no route to host' --now",
@@ -199,7 +199,7 @@ def _register_reschedule(commands: Subparsers) -> None:
     )
     add_queue_and_filters(command, [*bulk.PENDING, "live"])
     add_positional(
-        command, "job_ids", False, metavar="ID", type=int, nargs="+", help="the IDs of pending jobs"
+        command, "job_ids", False, metavar="ID", type=int, nargs="+", help="the IDs of waiting jobs"
     )
     when = command.add_mutually_exclusive_group()
     when.add_argument(
@@ -214,7 +214,7 @@ def _register_reschedule(commands: Subparsers) -> None:
     )
     when.add_argument("--run-at", type=timestamp, metavar="TIME", help="make them due at TIME")
     command.add_argument("--priority", type=int, metavar="N", help="give them this priority")
-    _add_common(command, "reschedule", "pending")
+    _add_common(command, "reschedule", "waiting")
 
 
 def _add_dead_selection(command: argparse.ArgumentParser, operation: str) -> None:
@@ -253,7 +253,7 @@ def _cancel(options: argparse.Namespace) -> Iterable[str]:
 
 
 def _no_live_job(options: argparse.Namespace) -> NotFoundError:
-    return NotFoundError(f"no pending or running job {options.job_id} in {describe_queue(options)}")
+    return NotFoundError(f"no waiting or running job {options.job_id} in {describe_queue(options)}")
 
 
 def _cancel_batch(store: Store, options: argparse.Namespace) -> str:
@@ -338,7 +338,7 @@ def _apply_to_ids(
         found = bulk.apply_in(tx, store, options.operation, jobs, timing)
         if missing := sorted(set(options.job_ids).difference(found)):
             missing_ids = ", ".join(map(str, missing))
-            kind = "pending" if options.operation == "reschedule" else "dead"
+            kind = "waiting" if options.operation == "reschedule" else "dead"
             raise NotFoundError(
                 f"no {kind} job {missing_ids} in {describe_queue(options)}; "
                 f"no jobs were {_PAST[options.operation]}"
@@ -397,9 +397,9 @@ def _confirm(options: argparse.Namespace, count: int, with_tenants: bool) -> Non
         return
     question = _QUESTIONS[options.operation].format(
         count=count,
-        condition="pending or running"
+        condition="waiting or running"
         if options.condition in (None, "live")
-        else options.condition,
+        else status_word(options.condition),
         jobs="job" if count == 1 else "jobs",
         scope=describe_scope(options) + " and its tenants" * with_tenants,
     )

@@ -12,6 +12,7 @@ from ...ops.formatting import (
     json_line,
     printable,
     relative_time,
+    status_word,
     with_iso_times,
 )
 from ...ops.job_batches import describe_batch, find_batch
@@ -110,7 +111,12 @@ def _detail_lines(job: Row, history: list[Row]) -> Iterator[str]:
     """Yield the lines that describe a job, labeled with the view's column names."""
     fields = without_now(job)
     texts = {name: fields.pop(name) for name in ("retry_error", "last_error", "payload", *REPORTED)}
-    condition = fields.pop("condition")
+    condition = status_word(fields.pop("condition"))
+    # As in get_status(), a job is running only while its claim is valid.
+    is_unclaimed = condition in ("lapsed", "expired")
+    fields["state"] = "waiting" if is_unclaimed else status_word(fields["state"])
+    if fields.get("batch_state"):
+        fields["batch_state"] = status_word(fields["batch_state"])
     if condition != fields["state"]:
         fields["state"] += f", {condition}"
     released, allowed = fields.pop("released"), fields.pop("max_attempts")
@@ -139,8 +145,8 @@ def _history_lines(history: list[Row], now: int) -> Iterator[str]:
         seconds = row["ended_at"] - row["claimed_at"]  # both are in whole seconds
         run_time = format_duration(seconds) if seconds > 0 else "<1s"
         yield printable(
-            f"attempt {row['attempt']}: {row['outcome']} after {run_time} on {row['worker_id']}, "
-            f"at {_format_time(row['ended_at'], now)}"
+            f"attempt {row['attempt']}: {status_word(row['outcome'])} after {run_time} "
+            f"on {row['worker_id']}, at {_format_time(row['ended_at'], now)}"
         )
         if row["error"]:
             yield from (f"  {printable(line)}" for line in row["error"].split("\n"))

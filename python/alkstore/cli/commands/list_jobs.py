@@ -20,6 +20,7 @@ from ...ops.formatting import (
     json_line,
     printable,
     relative_time,
+    status_word,
     table,
     truncate,
     truncate_middle,
@@ -73,24 +74,24 @@ def register(commands: Subparsers) -> None:
         commands,
         "jobs",
         _list,
-        "list the pending and running jobs in a queue",
+        "list the waiting and running jobs in a queue",
         [
             "alkstore jobs emails",
-            "alkstore jobs emails --condition processing",
-            "alkstore jobs emails --condition completed --since 1h",
+            "alkstore jobs emails --condition running",
+            "alkstore jobs emails --condition succeeded --since 1h",
             "alkstore jobs --all-queues --condition any --payload ann@example.com",
             "alkstore jobs emails --all --json | jq 'select(.attempts > 1)'",
         ],
         grant="viewer",
         details="Jobs that can be claimed now come first, in claim order. Delayed and running jobs "
-        "follow in the order in which they become due, then waiting jobs by serial key, "
+        "follow in the order in which they become due, then jobs behind a serial key, "
         "expired jobs, and parents that wait for their children. The jobs of the queue's tenants "
-        "are included, one tenant after another. --condition completed lists the jobs in the "
+        "are included, one tenant after another. --condition succeeded lists the jobs in the "
         "queue's history, newest first.",
     )
     command.set_defaults(listed="live")
     add_queue_and_filters(command, (*CONDITIONS, "any", "completed"))
-    add_period(command, "died or were completed")
+    add_period(command, "died or succeeded")
     _add_list_arguments(command)
 
     command = add_command(
@@ -186,9 +187,9 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
     filters, condition = given_filters(options), options.condition or options.listed
     is_search = bool(filters) or options.all_queues
     if filters & {"since", "before"} and condition not in ("dead", "completed"):
-        raise UsageError("--since and --before need --condition dead or --condition completed")
+        raise UsageError("--since and --before need --condition dead or --condition succeeded")
     if filters & {"key", "error"} and condition == "completed":
-        raise UsageError("completed jobs have no key or error: omit --key and --error")
+        raise UsageError("succeeded jobs have no key or error: omit --key and --error")
     if options.after is not None and not is_search:
         raise UsageError("--after continues a search: repeat the filters of that search")
     if options.time_limit_s is not None and options.time_limit_s <= 0:
@@ -218,12 +219,12 @@ def _list(options: argparse.Namespace) -> Iterator[str]:
     elif end.note:
         yield f"\n{end.note}"
     elif empty and not options.json:
-        kind = "dead" if options.listed == "dead" else "pending or running"
+        kind = "dead" if options.listed == "dead" else "waiting or running"
         if is_search:
             kind = "matching" if options.condition else f"matching {kind}"
         yield f"no {kind} jobs in {printable(describe_scope(options))}"
         if condition == "completed":
-            yield "completed jobs are kept only in queues with history; see `alkstore history`"
+            yield "succeeded jobs are kept only in queues with history; see `alkstore history`"
 
 
 def _read(views: Views, options: argparse.Namespace, is_search: bool, end: _End) -> Iterator[Row]:
@@ -280,7 +281,7 @@ def _worker_or_error(job: Row) -> str:
 
 
 LIVE: Layout = {
-    Column("STATE"): lambda job: job["condition"],
+    Column("STATE"): lambda job: status_word(job["condition"]),
     Column("WHEN"): _when,
     Column("ATTEMPTS", right=True): _attempts,
     Column("PRIORITY", right=True): lambda job: str(job["priority"]),
@@ -292,7 +293,7 @@ DEAD: Layout = {
     Column("ERROR", truncate=truncate): _worker_or_error,
 }
 _COMPLETED: Layout = {
-    Column("COMPLETED"): lambda job: relative_time(job["ended_at"], job["now"]),
+    Column("SUCCEEDED"): lambda job: relative_time(job["ended_at"], job["now"]),
     Column("ATTEMPT", right=True): lambda job: str(job["attempt"]),
     Column("WORKER", truncate=truncate): lambda job: job["worker_id"] or "",
 }

@@ -292,9 +292,9 @@ def _table_lines(
             scope = f"queue of tenant {options.tenant}"
         yield printable(f"no jobs in any {scope}")
         return
-    titles = {"delayed": "DELAYED", "processing": "PROCESSING"}
+    titles = {"delayed": "DELAYED", "processing": "RUNNING"}
     if not of_tenants and options.tenant is None:
-        titles |= {"workers": "WORKERS", "done_per_minute": "DONE/MIN"}
+        titles |= {"workers": "WORKERS", "done_per_minute": "JOBS/MIN"}
     for count in (*_OPTIONAL_COUNTS, "tenants"):
         if any(row.get(count) for row in queues):
             titles[count] = count.upper()

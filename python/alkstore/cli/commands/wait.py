@@ -56,7 +56,7 @@ def _wait(options: argparse.Namespace) -> Iterator[str]:
     queue, job_id = selected_job(options)
     with open_store(options) as store:
         try:
-            status = wait(store, queue, job_id, options.timeout_s)
+            status = wait(store, queue, job_id, options.timeout_s, warns=False)
         except TimeoutError as error:
             raise WaitTimeoutError(str(error)) from error
     row = _as_row(status)
