@@ -38,7 +38,7 @@ class ClaimedJob:
     """
 
     on_end: Callable[..., None] | None = None  # of its route; logs the attempt of a task
-    on_killed: Callable[[Any], None] | None = None
+    on_killed: Callable[[Any], object] | None = None
     has_failure_log = False  # the task's failure has been logged, or its message awaits the reply
 
     def __init__(
