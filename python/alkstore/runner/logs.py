@@ -26,6 +26,7 @@ def configure_logging(level: str | None, line_format: str = _FORMAT) -> None:
     if not root.handlers:
         handler = StreamHandler(line_format)
         handler.addFilter(_has_no_other_handler)
+        handler.addFilter(lambda record: not hasattr(record, "_alkstore_duplicate"))  # from Django
         logging.basicConfig(level=(level or "info").upper(), handlers=[handler])
 
 

@@ -308,6 +308,8 @@ class Task(Producer, Generic[P, R, JobId]):
 
         The counts outlive the parent if its queue has a history; see `App.history()`. Without a
         batch of this ID, all counts are 0 and `state` is None.
+
+        Prefer `get_status()`, which has these counts and the value of `set_progress()`.
         """
         return self._store().queue(self.queue).get_progress(job_id, tx=self._options.get("tx"))
 

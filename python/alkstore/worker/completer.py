@@ -13,7 +13,7 @@ from ..calls import FETCH_BYTES, Claim
 from ..consume.claimed_job import ClaimedJob, independent_parts
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
-from .outcomes import Outcome, encode, report, send_without_result
+from .outcomes import Outcome, encode, read_retry_times, report, send_without_result
 
 log = logging.getLogger("alkstore")
 
@@ -180,6 +180,7 @@ class Completer:
             for part in parts:
                 self._send(session, part)
         else:
+            read_retry_times(session, batch)
             report(self.sent(batch, unsettled))
 
     def _defer(self, outcome: Outcome, has_failed: bool) -> None:

@@ -31,7 +31,7 @@ from .forks import default_signals_in_children
 from .handlers import Routes
 from .heartbeats import Heartbeats
 from .in_flight import InFlight
-from .outcomes import Outcome, encode, outcome_of_failure, report
+from .outcomes import Outcome, encode, outcome_of_failure, read_retry_times, report
 from .shares import divide
 from .state import Caller, Settings, Shutdown
 from .sweeper import Sweeper
@@ -455,6 +455,7 @@ class Rounds:
                 raise
         else:
             deliver()  # in case the engine has not called it
+            read_retry_times(session, batch)
             self._undelivered, self._settled = reply, self._completer.sent(batch, reply.unsettled)
 
     def _chain(self, session: Session) -> None:

@@ -67,6 +67,9 @@ def settle(
 ) -> bool:
     """Settle a job whose handler returned, or raised `error`. True if it will be retried."""
     claimed = ClaimedJob(job, 0.0)
+    if job._state.started:
+        name, claimed.called_at = job._state.started
+        claimed.on_end = lambda *ending: log_attempt(name, *ending)
     if error is None:
         outcome = outcome_of_return(claimed)
     elif lifespan.has_ended_early():
@@ -83,7 +86,6 @@ def settle(
     if on_settled := state.on_settled:
         state.on_settled = None  # it refers to the job
         on_settled(error, outcome)
-    if state.started:
-        name, claimed.called_at = state.started
-        log_attempt(name, outcome)
+    if claimed.on_end:
+        claimed.on_end(outcome)
     return outcome.call == "retry" and not (outcome.is_lost or outcome.is_fatal())

@@ -11,12 +11,14 @@ import pickle
 import socket
 import sys
 import threading
+from collections.abc import Callable
 from contextlib import AbstractContextManager, ExitStack, closing, suppress
 from contextvars import Context, copy_context
 from functools import cached_property, partial
 from math import ceil
 from multiprocessing import spawn
-from traceback import format_exc, format_exception_only
+from time import monotonic
+from traceback import format_exc, format_exception, format_exception_only
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....consume.claimed_job import ClaimedJob
@@ -29,6 +31,7 @@ from ...lifespan import LifespanScope
 from ...outcomes import (
     REJECTED_ERROR,
     Fail,
+    Outcome,
     Retry,
     Snooze,
     is_final_error,
@@ -130,6 +133,8 @@ def main(*inherited: int) -> None:
             finished = child.run(decode_job(channel.read(size)))
             child.check_memory()
             channel.send(finished)
+            if finished.awaits_reply:
+                child.log_failure()
 
 
 def _is_transient(error: BaseException) -> bool:
@@ -201,11 +206,21 @@ class _Child:
         job = object.__new__(_ChildJob)
         vars(job).update(fields, _store=self._store)
         self._is_signalled = False
+        self._called_at = monotonic()
+        self._on_end: Callable[..., None] | None = None
         try:
             check_result(self._call(job, self._context.copy()))
         except BaseException as error:  # even sys.exit() fails only the job
             return self._finish(job, error)
         return self._finish(job, None)
+
+    def log_failure(self) -> None:
+        """Log with the time of the retry. Error reporters need the exception, which is here."""
+        outcome = self._unlogged
+        del self._unlogged
+        if size := self._channel.next_size():
+            outcome.is_lost, outcome.retry_at = pickle.loads(self._channel.read(size))
+        outcome.flush_log()
 
     def on_lock(self, job: int, lock: object, *, is_held: bool) -> None:
         """Do nothing: the process of a stopped handler ends, and its renewals with it."""
@@ -216,6 +231,7 @@ class _Child:
     def _call(self, job: _ChildJob, context: Context) -> object:
         context.run(current_handler.set, (self, job.id))
         route = context.run(self._routes.find, job)
+        self._on_end = route._on_end
         if not route._is_async:
             if "asyncio" in sys.modules:
                 self._loop.restore_current()
@@ -253,10 +269,20 @@ class _Child:
                 return Finished("retry", REJECTED_ERROR)
             return Finished("ack", result=job._result) if job._result else ACK
         interrupted = self._may_be_from_signal(job, error)
-        outcome = outcome_of(ClaimedJob(job, 0.0), error, self._tracebacks, settles=not interrupted)
+        claimed = ClaimedJob(job, self._called_at)
+        claimed.on_end, claimed.returned_at = self._on_end, monotonic()
+        outcome = outcome_of(claimed, error, self._tracebacks, settles=not interrupted)
         # The text may be of a subclass of str, which the worker should not have to import.
         text = None if outcome.error is None else str.__str__(outcome.error)
-        return Finished(outcome.call, text, outcome.delay_s, None, outcome.raised, interrupted)
+        finished = Finished(outcome.call, text, outcome.delay_s, None, outcome.raised, interrupted)
+        if outcome.pending_log and job._state.timeout:
+            outcome.pending_log = None
+            return finished._replace(timeout_trace="".join(format_exception(error)).rstrip())
+        if outcome.pending_log:
+            self._unlogged: Outcome = outcome
+        return finished._replace(
+            has_failure_log=claimed.has_failure_log, awaits_reply=bool(outcome.pending_log)
+        )
 
     def _may_be_from_signal(self, job: JobHandle[Any], error: BaseException) -> bool:
         is_deliberate = isinstance(error, Retry | Snooze | Fail) and not is_from_signal(error)

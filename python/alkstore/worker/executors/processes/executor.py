@@ -63,6 +63,7 @@ _LIFESPAN_EXIT_TIMEOUT_S = 10.0  # the same with a lifespan, unless the drain pe
 _PROBE_INTERVAL_S = 1.0
 _MAX_DEATHS_AT_START = 3  # the worker gives up when this many children in a row die while starting
 _MAX_LOST_LIFESPANS = 3  # or when this many lose their lifespan without finishing a job
+_REPLY_S = 2.0  # how long a child waits for the time of a retry before it logs without one
 _RESTART_PAUSE_S = 1.0  # before replacing a child that has not run a job
 
 
@@ -186,6 +187,7 @@ class Slot:
         self._shutdown = shutdown
         self._setup = setup
         self._submissions = submissions
+        self._concluded: threading.Event | None = None  # exists while the child awaits `_reply`
         self._current: Submission | None = None
         self._deaths_at_start = 0
         self._has_warned_of_size = False
@@ -323,6 +325,7 @@ class Slot:
                 jobs_left = 0 if is_last else self._max_jobs - jobs
                 self._submissions.set_jobs_left(self._wake, jobs_left)
                 self._finish(outcome)
+                self._reply(child, outcome)
                 is_idle = not submission.is_started and not self._must_stop(submission)
             else:
                 self._receive(child, inf)
@@ -431,7 +434,26 @@ class Slot:
         if finished.interrupted and self._shutdown.stop.wait(SIGNAL_DELAY_S):
             # The signal has probably ended one of the handler's subprocesses.
             return released_at_shutdown(submission.claimed)
-        return Outcome(submission.claimed, *finished[:5])
+        claimed = submission.claimed
+        if finished.timeout_trace:
+            error = timeout_error(submission.route.timeout_s or 0)
+            error.__cause__ = HandlerStack(f"\n{finished.timeout_trace}")
+            outcome = outcome_of(claimed, error)
+            outcome.error = finished.error
+            return outcome
+        outcome = Outcome(claimed, *finished[:5])
+        claimed.has_failure_log = finished.has_failure_log
+        if finished.awaits_reply:
+            concluded = self._concluded = threading.Event()
+            outcome.pending_log = lambda is_dead: concluded.set()
+        return outcome
+
+    def _reply(self, child: ChildProcess, outcome: Outcome) -> None:
+        """Tell a child that has yet to log a failure what the database has made of it."""
+        concluded, self._concluded = self._concluded, None
+        if concluded and not child.exited:
+            concluded.wait(_REPLY_S)
+            child.send(messages.encode((outcome.is_lost, outcome.retry_at)))
 
     def _finish(self, outcome: Outcome) -> None:
         self._current = None

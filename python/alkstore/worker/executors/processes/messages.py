@@ -112,6 +112,9 @@ class Finished(NamedTuple):
     raised: tuple[str, bool] | None = None
     interrupted: bool = False  # it raised an unexpected exception after a shutdown signal
     is_stopped: bool = False  # by a cancellation or shutdown, so the worker chooses the outcome
+    has_failure_log: bool = False  # as in `ClaimedJob`
+    awaits_reply: bool = False  # the child logs once it has the outcome's `is_lost` and `retry_at`
+    timeout_trace: str | None = None  # for the worker to log, as the child ends before the retry
 
 
 class Logged(NamedTuple):
