@@ -1,0 +1,168 @@
+"""The queries that list a queue's live jobs and its workers.
+
+No index has a queue's jobs in the order of their IDs, so there are two ways to find a page. Reading
+the jobs of all queues by ID is fast if the queue has many of them. Sorting the queue's entries in
+the `_jobs_by_*` views is fast if it has few. `live_jobs` tries both with a growing limit, so a page
+costs a small multiple of the cheaper way.
+"""
+
+from __future__ import annotations
+
+import json
+import re
+from datetime import datetime
+from typing import Any, NamedTuple
+
+from ..errors import InvalidOption
+from . import Call, Calls, Rows, Script, postgres, sqlite
+from .arguments import read_scope, short_repr, split_tenant
+from .rows import JOB_COLUMNS, to_datetime, values
+
+_FIRST_LIMIT = 1000
+_GROWTH = 4
+
+_IS_ROUTER = Call("SELECT 1 WHERE to_regnamespace('alkstore_front') IS NOT NULL", (), bool)
+
+# SQLite has no such view, and sorts all rows of alkstore_jobs for any ORDER BY.
+_SQLITE_JOBS_BY_ID = "(SELECT id AS job_id FROM __alkstore_job_2)"
+
+# This is not a range, because a router may sort names in another collation.
+_IN_SCOPE = "(queue = $queue OR substr(queue, 1, length($prefix)) = $prefix)"
+_RANGES = ("queue >= $queue AND queue < $queue_end", "queue >= $prefix AND queue < $prefix_end")
+
+# A waiting parent can be in none of the _jobs_by_* views. This takes one step for each parent.
+_PARENTS = """
+    WITH RECURSIVE parents (job_id) AS (
+        SELECT min(parent_id) FROM alkstore.child_jobs WHERE parent_id > $after
+        UNION ALL
+        SELECT (SELECT min(parent_id) FROM alkstore.child_jobs WHERE parent_id > p.job_id)
+        FROM parents p WHERE p.job_id IS NOT NULL)
+    SELECT job_id FROM parents LIMIT $limit"""
+
+
+class WorkerRecord(NamedTuple):
+    """A worker's latest check-in, as returned by `Queue.workers()`, as a named tuple."""
+
+    worker_id: str
+    """The worker's ID, which is also the `worker_id` of the jobs that it has claimed."""
+    queue: str
+    """The queue that the worker serves."""
+    seen_at: datetime
+    """When the worker checked in."""
+    handlers: int
+    """How many jobs the worker can run at one time."""
+    busy: int
+    """How many jobs of this queue it was running."""
+
+
+def workers(calls: Calls, queue: str) -> Call[list[WorkerRecord]]:
+    row = "json_build_array(worker_id, queue, date_part('epoch', seen_at), handlers, busy)::text"
+    if calls.SINGLE_WRITER:
+        row = "json_array(worker_id, queue, seen_at, handlers, busy)"
+
+    def read(rows: Rows) -> list[WorkerRecord]:
+        found = sorted(json.loads(text) for (text,) in rows)
+        return [WorkerRecord(id, name, to_datetime(at), *rest) for id, name, at, *rest in found]
+
+    sql = f"SELECT {row} FROM alkstore.workers WHERE queue = $base OR {_IN_SCOPE}"
+    return _query(calls, sql, _scope(queue) | {"base": split_tenant(queue)[0]}).then(read)
+
+
+def live_jobs(
+    calls: Calls, queue: str, state: str | None, after: int, n: int
+) -> Call[list[list[Any]]]:
+    """Return the first `n` jobs of a queue and its tenants whose IDs are above `after`."""
+    if state not in (None, "waiting", "running"):
+        hint = ": use dead_jobs()" if state == "dead" else ""
+        raise InvalidOption(
+            "invalid_option: the state of a live job is 'waiting' or 'running', not "
+            f"{short_repr(state)}{hint}"
+        )
+    first = _scope(queue) | {"after": after, "n": n, "limit": max(n, _FIRST_LIMIT)}
+    ranges = _RANGES if first["prefix"] else _RANGES[:1]
+    claimed = _union(
+        *(f"SELECT job_id FROM alkstore._jobs_by_due WHERE {each} AND claimed" for each in ranges)
+    )
+    by_queue = _union(
+        *(
+            f"SELECT job_id FROM alkstore._jobs_by_{view} WHERE {each} ORDER BY queue LIMIT $limit"
+            for view in ("claim", "due", "expiry", "serial_key")
+            for each in ranges
+        ),
+        _PARENTS,
+    )
+    live = _SQLITE_JOBS_BY_ID if calls.SINGLE_WRITER else "alkstore._jobs_by_id"
+    by_id = f"SELECT job_id FROM {live} WHERE job_id > $after ORDER BY job_id LIMIT $limit"
+    among_all = _page(calls, state, None, first)
+
+    def script() -> Script[list[list[Any]]]:
+        if not calls.SINGLE_WRITER and (yield _IS_ROUTER):
+            # Any query of a router's view fetches all of its rows, so make only one.
+            return (yield from among_all.as_script())
+        if state == "running":
+            return (yield from _page(calls, state, claimed, first).as_script())
+        bound = dict(first)
+        while True:
+            for ids in (by_id, by_queue):
+                [(count,)] = yield _query(calls, f"SELECT count(*) FROM ({ids}) i", bound)
+                is_complete = count < bound["limit"]
+                if is_complete or ids is by_id:
+                    # Jobs that were added since the count must not push others over the limit.
+                    limit = {"limit": 2**63 - 1} if is_complete else {}
+                    page = yield from _page(calls, state, ids, bound | limit).as_script()
+                    if is_complete or len(page) == n:
+                        return page
+            bound["limit"] *= _GROWTH
+
+    return among_all._replace(script=script)
+
+
+def _page(
+    calls: Calls, state: str | None, ids: str | None, bound: dict[str, Any]
+) -> Call[list[list[Any]]]:
+    """Read a page from among the jobs that the query `ids` selects, or from all jobs."""
+    among, now = "job_id = ANY (ARRAY({}))", "alkstore._now()"
+    if calls.SINGLE_WRITER:
+        among, now = "job_id IN ({})", "now FROM __alkstore_clock"
+    # The addition keeps the planner from scanning all later jobs.
+    tests = ["state <> 'dead'", "job_id + 0 > $after", _IN_SCOPE]
+    if ids:
+        tests.append(among.format(ids))
+    if state:
+        negation = "" if state == "running" else "NOT "
+        tests.append(f"(claim_expires_at >= (SELECT {now})) IS {negation}TRUE")
+    source = f"alkstore.jobs WHERE {' AND '.join(tests)} ORDER BY job_id LIMIT $n"
+    if calls.SINGLE_WRITER:
+        # The subquery selects the IDs first, because sorting full rows would read every payload.
+        sql = f"""
+            SELECT {sqlite.row_columns(JOB_COLUMNS)} FROM alkstore.jobs
+            WHERE state <> 'dead' AND job_id IN (SELECT job_id FROM {source})"""
+        return _query(calls, sql, bound).then(sqlite.job_records).then(sorted)
+    columns = postgres._select_list(JOB_COLUMNS)
+    sql = f"SELECT {columns} FROM (SELECT * FROM {source}) page ORDER BY job_id"
+    return _query(calls, sql, bound).then(lambda rows: [values(JOB_COLUMNS, row) for row in rows])
+
+
+def _scope(queue: str) -> dict[str, Any]:
+    """Return the parameters of `_IN_SCOPE` and `_RANGES`."""
+    prefix = read_scope(queue)[1]
+    end = prefix and prefix.removesuffix("=") + ">"
+    return {"queue": queue, "queue_end": queue + "\x01", "prefix": prefix, "prefix_end": end}
+
+
+def _union(*queries: str) -> str:
+    return " UNION ALL ".join(f"SELECT job_id FROM ({query}) part" for query in queries)
+
+
+def _query(calls: Calls, sql: str, bound: dict[str, Any]) -> Call[Rows]:
+    """Translate PostgreSQL's view names and `$name` parameters for the engine."""
+    used: list[Any] = []
+
+    def placeholder(match: re.Match[str]) -> str:
+        used.append(bound[match[1]])
+        kind = "bigint" if isinstance(used[-1], int) else "text"
+        return "?" if calls.SINGLE_WRITER else f"${len(used)}::{kind}"
+
+    if calls.SINGLE_WRITER:
+        sql = sql.replace("alkstore._", "__alkstore_").replace("alkstore.", "alkstore_")
+    return Call(re.sub(r"\$(\w+)", placeholder, sql), tuple(used), list)
