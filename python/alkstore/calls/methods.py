@@ -52,9 +52,18 @@ class HasStore(Protocol[Tx]):
     def _store(self) -> CallExecutor[Tx]: ...
 
 
+class _UnknownTx:
+    """No store has this `Tx`, so it matches only `Any`, as in the type of `current_job()`.
+
+    Such a caller may be sync or async, and pyright takes the first overload that matches.
+    """
+
+
 class CallMethod(Protocol[P, T_co]):
     """The static type of a decorated method. It returns a coroutine if the store is async."""
 
+    @overload
+    def __get__(self, caller: HasStore[_UnknownTx], owner: object) -> Callable[P, Any]: ...
     @overload
     def __get__(self, caller: HasStore[SyncTx], owner: object) -> Callable[P, T_co]: ...
     @overload

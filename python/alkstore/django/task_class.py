@@ -7,7 +7,7 @@ from dataclasses import FrozenInstanceError, dataclass, field, fields, replace
 from datetime import datetime, timedelta
 from functools import partial
 from operator import attrgetter
-from typing import Any, Generic, ParamSpec, Self, TypedDict, TypeVar, Unpack
+from typing import TYPE_CHECKING, Any, Generic, ParamSpec, Self, TypedDict, TypeVar, Unpack
 from uuid import UUID
 
 from asgiref.sync import sync_to_async
@@ -23,11 +23,21 @@ from ..taskcore.enqueue.batches import BaseBatch
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.schedules.calendars import Cron, Daily
 from ..taskcore.schedules.keyed_schedules import TaskSchedule, check_no_delay
-from . import results, store, waiting
+from . import framework, results, store, waiting
 from .backport import RefusesOldDecorator
 from .execution import copy_task
-from .framework import Task, TaskResult
+from .framework import Task
 from .producer import DjangoProducer, DjangoTree, StoringBackend, options_of, require_alkstore
+
+if TYPE_CHECKING:
+
+    class TaskResult(framework.TaskResult):
+        """Tells type checkers that `result.task` has alkstore's methods."""
+
+        @property
+        def task(self) -> AlkstoreTask[..., Any]: ...
+else:
+    TaskResult = framework.TaskResult
 
 P = ParamSpec("P")
 R = TypeVar("R")
@@ -198,11 +208,11 @@ class AlkstoreTask(Task, RefusesOldDecorator, Generic[P, R]):
     async def aget_result(self, result_id: str) -> TaskResult:
         return await sync_to_async(self.get_result)(result_id)
 
-    def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
+    def enqueue_batch(self, calls: Iterable[PreparedCall]) -> list[framework.TaskResult]:
         """Add one job for each call, atomically. Other backends get the calls one by one."""
         return DjangoProducer(self).enqueue_batch(calls)
 
-    async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[TaskResult]:
+    async def aenqueue_batch(self, calls: Iterable[PreparedCall]) -> list[framework.TaskResult]:
         """The async version of `enqueue_batch()`."""
         return await sync_to_async(self.enqueue_batch)(calls)
 

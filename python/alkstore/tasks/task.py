@@ -44,7 +44,8 @@ from .batches import Batch
 from .database import Database
 
 P = ParamSpec("P")
-R = TypeVar("R")
+# Covariant, so that the overloads for Coroutine match the CoroutineType that pyright infers.
+R = TypeVar("R", covariant=True)
 T = TypeVar("T")
 JobId = TypeVar("JobId", default=int)  # enqueue() can also return None with a unique_key
 

@@ -1,17 +1,20 @@
-"""mypy checks the arguments of a task wherever it is called or enqueued."""
+"""mypy and pyright check the arguments, results and states of tasks."""
 
-import re
-import subprocess
-import sys
+from importlib.util import find_spec
+
+import pytest
+
+from tests.python.helpers.type_checkers import CHECKERS, type_errors
 
 PROGRAM = """
 import sqlite3
-from collections.abc import Iterator
+from collections.abc import Coroutine, Iterator
 from contextlib import contextmanager
-from typing import assert_type
+from typing import Any, Literal, assert_type
 from uuid import UUID
 
-from alkstore.tasks import App, Daily, TaskContext, current_job
+from alkstore import AsyncJobHandle, JobHandle
+from alkstore.tasks import App, Daily, Task, TaskContext, current_job
 from alkstore.testing import drain, enqueued
 
 app = App("app.db", pool_size=2)
@@ -30,6 +33,28 @@ async def ping(times: int) -> None:
 @app.task(schedule=Daily("03:00", "Europe/Berlin"))
 def report() -> None:
     current_job().ack()
+    job: JobHandle = current_job()
+    assert_type(job.ack(), bool)
+
+
+@app.task(keep_result=True)
+async def count(limit: int) -> int:
+    job: AsyncJobHandle = current_job()
+    assert_type(await job.set_progress(1), bool)
+    job.ack()  # wrong
+    return len(await current_job().children())
+
+
+@app.task
+def label(number: int) -> str:
+    return str(number)
+
+
+annotated: Task[[int], str] = label
+with_key: Task[[int], str, int | None] = label.using(unique_key="k")
+annotated_async: Task[[int], Coroutine[Any, Any, int]] = count
+other_result: Task[[int], int] = label  # wrong
+State = Literal["waiting", "running", "succeeded", "dead", "cancelled", "unknown"]
 
 
 @app.use
@@ -53,6 +78,12 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     assert_type(welcome.wait(1, timeout_s=5).result, str | None)
     assert_type((await ping.aget_status(1)).result, None)
     assert_type(welcome.get_counts().ready, int)
+    assert_type(await count(1), int)
+    assert_type(count.get_status(1).result, int | None)
+    assert_type((await count.using(tenant=7).aget_status(1)).result, int | None)
+    assert_type(count.wait(1, timeout_s=5).result, int | None)
+    assert_type((await count.await_job(1, timeout_s=5)).result, int | None)
+    assert_type(count.get_status(1).state, State)
     assert_type(drain(app), int)
     enqueued(welcome)[0]["user"]
     app.worker(concurrency=2).run()
@@ -73,18 +104,48 @@ async def main(user: UUID, connection: sqlite3.Connection) -> None:
     batch.aenqueue(user)  # wrong
     welcome.after([ping.enqueue(1)])  # wrong
     app.continue_with([batch])  # wrong
+    app.store.queue("emails").live_jobs(state="done")  # wrong
     app.task(max_attempts="5")  # wrong
 """
 
+DJANGO_PROGRAM = """
+from typing import Any, assert_type
 
-def test_mypy_reports_exactly_the_wrong_calls(tmp_path):
-    (tmp_path / "program.py").write_text(PROGRAM)
-    # Skipping the libraries behind the package's internals saves most of the run time.
-    (tmp_path / "mypy.ini").write_text(
-        "[mypy]\nstrict = True\n[mypy-pydantic.*,psycopg.*]\nfollow_imports = skip\n"
-    )
-    command = [sys.executable, "-m", "mypy", "program.py"]
-    done = subprocess.run(command, text=True, capture_output=True, timeout=300, cwd=tmp_path)
-    found = {int(number) for number in re.findall(r"program\.py:(\d+): error", done.stdout)}
-    lines = enumerate(PROGRAM.splitlines(), 1)
-    assert found == {n for n, line in lines if line.endswith("# wrong")}, done.stdout + done.stderr
+from django_tasks import TaskResult, task
+
+from alkstore.django import store
+from alkstore.django.tasks import current_job, task_options
+
+
+@task_options()
+@task
+async def count(limit: int) -> int:
+    await current_job().set_progress(1)
+    return limit
+
+
+result = count.enqueue(1)
+assert_type(result.task.cancel(result.id), bool)
+assert_type(store.queue("default").workers()[0].busy, int)
+number: int = result.return_value
+one: TaskResult[Any] = result
+many: list[TaskResult[Any]] = count.enqueue_batch([count.prepare(1)])
+count.enqueue("1")  # wrong
+result.task.cancel()  # wrong
+"""
+
+
+@pytest.mark.parametrize("checker", CHECKERS)
+def test_type_checkers_report_exactly_the_wrong_calls(checker, tmp_path):
+    programs = {"program.py": PROGRAM}
+    if find_spec("django_tasks"):  # Django 6 has the same API, but without annotations
+        programs["django_program.py"] = DJANGO_PROGRAM
+    for name, program in programs.items():
+        (tmp_path / name).write_text(program)
+    errors = type_errors(checker, tmp_path, strict_mypy=True)
+    assert {(file.name, number) for file, number, _ in errors} == {
+        (name, number)
+        for name, program in programs.items()
+        for number, line in enumerate(program.splitlines(), 1)
+        if line.endswith("# wrong")
+    }, "\n".join(map(str, errors))
