@@ -28,7 +28,7 @@ TOPICS = {
     "Queues and jobs": (
         "Queue RawJson Job JobHandle JobRecord Status BatchStatus Attempt Child ChildResult "
         "Progress Counts "
-        "Limit Swept"
+        "Limit Swept WorkerRecord"
     ),
     "Workers": "Worker worker:Handler worker:HandlerLookup worker:Route "
     "Retry Snooze Fail worker:JobInterrupted StopToken",

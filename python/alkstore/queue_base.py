@@ -5,9 +5,9 @@ from __future__ import annotations
 from collections.abc import Coroutine, Iterable, Mapping
 from datetime import datetime
 from functools import partial
-from typing import Any, Generic, TypedDict, Unpack, overload
+from typing import Any, Generic, Literal, TypedDict, Unpack, overload
 
-from .calls import Call, Calls, Execute, Operation, batches
+from .calls import Call, Calls, Execute, Operation, batches, listings
 from .calls.arguments import (
     Duration,
     at_least,
@@ -24,6 +24,7 @@ from .calls.arguments import (
     whole_seconds_or_none,
     with_syntax_errors,
 )
+from .calls.listings import WorkerRecord
 from .calls.methods import call_method, execute_in_tx
 from .calls.payloads import bounded
 from .calls.transaction import AsyncTx, SyncTx, Tx
@@ -221,6 +222,39 @@ class QueueBase(Generic[Tx]):
         """
         call = self._calls.get_history(self._queue, integer("job_id", job_id))
         return call.then(lambda rows: [Attempt(*row) for row in rows]).within(tx)
+
+    @call_method
+    def live_jobs(
+        self,
+        n: int = 100,
+        *,
+        state: Literal["waiting", "running"] | None = None,
+        after: int | None = None,
+        tx: Tx | None = None,
+    ) -> Call[list[JobRecord]]:
+        """Return up to `n` waiting or running jobs of this queue and its tenants, by ascending ID.
+
+        On PostgreSQL it needs `grant_viewer`.
+
+        Args:
+            state: Return only the jobs for which `Queue.get_status()` reports this state.
+            after: The ID of the last job of the previous page.
+
+        Raises:
+            InvalidOption: `n` is less than 1, or `state` is not the state of a live job.
+        """
+        after = integer_or_none("after", after) or 0
+        call = listings.live_jobs(self._calls, self._queue, state, after, at_least(1, "n", n))
+        return call.then(lambda rows: [JobRecord(*row) for row in rows]).within(tx)
+
+    @call_method
+    def workers(self, *, tx: Tx | None = None) -> Call[list[WorkerRecord]]:
+        """Return the workers of this queue and its tenants that checked in within 30 seconds.
+
+        They are sorted by ID. A tenant's queue also lists the workers of its base queue. On
+        PostgreSQL it needs `grant_viewer`.
+        """
+        return listings.workers(self._calls, self._queue).within(tx)
 
     @call_method
     def dead_jobs(self, n: int = 100, *, tx: Tx | None = None) -> Call[list[JobRecord]]:

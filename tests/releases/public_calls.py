@@ -240,6 +240,14 @@ def shared_limits_and_erasure(store: alkstore.Store) -> None:
     assert queue.purge_history(0) == 0
 
 
+def listings(store: alkstore.Store) -> None:
+    queue = store.queue("listed")
+    job_id = queue.enqueue(1)
+    assert [job.id for job in queue.live_jobs()] == [job_id]
+    assert queue.live_jobs(state="running") == queue.workers() == []
+    assert queue.cancel(job_id)
+
+
 def status(store: alkstore.Store) -> None:
     queue = store.queue("followed")
     assert queue.set_history(600)
@@ -310,5 +318,7 @@ if __name__ == "__main__":
             status(store)
         if version >= [0, 18]:
             debouncing(store)
+        if version >= [0, 19]:
+            listings(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

@@ -4,7 +4,7 @@ import json
 from collections.abc import Sequence
 from dataclasses import dataclass
 from datetime import datetime
-from typing import Any, Generic, NamedTuple, TypeVar
+from typing import Any, Generic, Literal, NamedTuple, TypeVar
 
 from ..errors import InvalidPayload
 from . import Call, Calls, Rows
@@ -39,7 +39,7 @@ class BatchStatus:
     """The number of children that were added."""
     succeeded: int
     """The number of acked children."""
-    state: str
+    state: Literal["waiting", "started", "cancelling", "dead", "done", "cancelled"]
     """`waiting`, `started`, `cancelling`, `dead`, `done` or `cancelled`."""
 
 
@@ -51,7 +51,7 @@ class Status(Generic[R_co]):
     """The ID of the job. If its state is `unknown`, the other fields are None."""
     queue: str | None
     """The job's queue, which includes its tenant."""
-    state: str
+    state: Literal["waiting", "running", "succeeded", "dead", "cancelled", "unknown"]
     """`waiting`, `running`, `dead` or `unknown`. With history, also `succeeded` or `cancelled`."""
     attempts: int | None
     """The number of the latest attempt, including released claims."""

@@ -197,6 +197,11 @@ class Tasks(TestCase):
         assert run_tasks(fast_forward=True) == 4
         assert [email for email in sent() if email] == ["attempt 3", "later"]
 
+    def test_the_store_lists_live_jobs_and_workers(self):
+        result, queue = flaky.using(tenant=7).enqueue(2), store.queue("default")
+        assert [str(job.id) for job in queue.live_jobs(state="waiting")] == [result.id]
+        assert queue.tenant(7).live_jobs(state="running") == queue.workers() == []
+
     def test_retry_on_retries_only_the_listed_exceptions(self):
         for is_transient, error in [(False, KeyError), (True, ConnectionError)]:
             fetch.using(max_attempts=3).enqueue(is_transient)

@@ -36,7 +36,7 @@ _OPTIONAL_KEYS = (
 def current_job() -> JobHandle[Any]:
     """Return the job of the running task. In an async task, await the job's methods.
 
-    pyright assumes a sync handle unless you write `job: AsyncJobHandle = current_job()`.
+    To have a type checker find a missing `await`, write `job: AsyncJobHandle = current_job()`.
 
     Raises:
         RuntimeError: No task is running, for example because its function was called directly.
