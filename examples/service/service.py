@@ -162,7 +162,11 @@ async def send_webhook(tenant_id: int, event: dict[str, int]) -> None:
     response.raise_for_status()  # retried with backoff
 
 
-@tasks.task(queue="emails", schedule=Cron("30 7 * * mon-fri", "Europe/Berlin", catch_up="latest"))
+@tasks.task(
+    queue="emails",
+    schedule=Cron("30 7 * * mon-fri", "Europe/Berlin", catch_up="latest"),
+    overlap=False,
+)
 async def report() -> None:
     counts = select(Tenant.email, func.count(Contact.id)).outerjoin(Contact).group_by(Tenant.id)
     async with transaction() as session:

@@ -16,7 +16,9 @@ def confirm(order_id):
     order.save()
 
 
-@task_options(max_attempts=10, timeout_s=60, schedule=Cron("30 7 * * mon-fri", "Europe/Berlin"))
+@task_options(
+    max_attempts=10, timeout_s=60, schedule=Cron("30 7 * * mon-fri", "Europe/Berlin"), overlap=False
+)
 @task
 def report():
     print("Unconfirmed orders:", Order.objects.filter(confirmed=False).count())
