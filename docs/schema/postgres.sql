@@ -1655,6 +1655,7 @@ BEGIN
   RETURN QUERY TABLE alkstore._doctor_history;
   RETURN QUERY TABLE alkstore._doctor_batches;
   RETURN QUERY TABLE alkstore._doctor_declined;
+  RETURN QUERY TABLE alkstore._doctor_workers;
   RETURN QUERY SELECT * FROM alkstore._doctor_sequences(highest_job_id);
 END $$;
 
@@ -8513,16 +8514,9 @@ CREATE VIEW alkstore._doctor_claims AS
             condition,
             claimed_at,
             retry_error,
-            claim_expires_at,
             (attempts - released) AS times
            FROM alkstore.jobs j
           WHERE (state = 'processing'::text)
-        ), last_check_in AS MATERIALIZED (
-         SELECT DISTINCT ON (worker_id) worker_id,
-            seen_at
-           FROM alkstore._activity a
-          WHERE (worker_id > ''::text)
-          ORDER BY worker_id, minute DESC, seen_at DESC NULLS LAST
         )
  SELECT severity,
     finding,
@@ -8561,28 +8555,7 @@ CREATE VIEW alkstore._doctor_claims AS
            FROM claim c,
             clock
           WHERE ((condition = 'processing'::text) AND (claimed_at < (clock.now - '01:00:00'::interval)))
-          ORDER BY base, claimed_at, job_id)) w
-UNION ALL
- SELECT 'warning'::text AS severity,
-    'silent worker'::text AS finding,
-    worker_id AS subject,
-    GREATEST(seen_at, claimed_at) AS since,
-    ((('silent: the worker holds '::text || jobs) ||
-        CASE jobs
-            WHEN 1 THEN ' job'::text
-            ELSE ' jobs'::text
-        END) || ', but has stopped checking in'::text) AS detail,
-    'SELECT * FROM %1$jobs WHERE worker_id = %2$s;  -- if it is dead, run alkstore end-claims, or: DO $claims$ DECLARE q text; BEGIN FOR q IN SELECT DISTINCT queue FROM %1$jobs WHERE worker_id = %2$s LOOP PERFORM %1$end_claims(q, %2$s); END LOOP; END $claims$;'::text AS remedy
-   FROM (( SELECT c_1.worker_id,
-            count(*) AS jobs,
-            max(c_1.claimed_at) AS claimed_at
-           FROM claim c_1,
-            clock clock_1
-          WHERE (c_1.claim_expires_at >= clock_1.now)
-          GROUP BY c_1.worker_id) c
-     JOIN last_check_in l ON ((worker_id = worker_id))),
-    clock
-  WHERE ((seen_at IS NOT NULL) AND (GREATEST(seen_at, claimed_at) < (clock.now - '00:00:45'::interval)));
+          ORDER BY base, claimed_at, job_id)) w;
 
 CREATE VIEW alkstore._doctor_declined AS
  SELECT 'warning'::text AS severity,
@@ -8689,7 +8662,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -10177,6 +10150,43 @@ CREATE VIEW alkstore._doctor_waits AS
    FROM finding f,
     clock
   WHERE (since < (clock.now - '00:00:02'::interval));
+
+CREATE VIEW alkstore._doctor_workers AS
+ WITH clock AS (
+         SELECT alkstore._now() AS now
+        ), claim AS MATERIALIZED (
+         SELECT worker_id,
+            claimed_at,
+            claim_expires_at
+           FROM alkstore._job j
+          WHERE ((NOT ready) AND (worker_id IS NOT NULL))
+        ), last_check_in AS MATERIALIZED (
+         SELECT DISTINCT ON (worker_id) worker_id,
+            seen_at
+           FROM alkstore._activity a
+          WHERE (worker_id > ''::text)
+          ORDER BY worker_id, minute DESC, seen_at DESC NULLS LAST
+        )
+ SELECT 'warning'::text AS severity,
+    'silent worker'::text AS finding,
+    worker_id AS subject,
+    GREATEST(seen_at, claimed_at) AS since,
+    ((('silent: the worker holds '::text || jobs) ||
+        CASE jobs
+            WHEN 1 THEN ' job'::text
+            ELSE ' jobs'::text
+        END) || ', but has stopped checking in'::text) AS detail,
+    'SELECT * FROM %1$jobs WHERE worker_id = %2$s;  -- if it is dead, run alkstore end-claims, or: DO $claims$ DECLARE q text; BEGIN FOR q IN SELECT DISTINCT queue FROM %1$jobs WHERE worker_id = %2$s LOOP PERFORM %1$end_claims(q, %2$s); END LOOP; END $claims$;'::text AS remedy
+   FROM (( SELECT c_1.worker_id,
+            count(*) AS jobs,
+            max(c_1.claimed_at) AS claimed_at
+           FROM claim c_1,
+            clock clock_1
+          WHERE (c_1.claim_expires_at >= clock_1.now)
+          GROUP BY c_1.worker_id) c
+     JOIN last_check_in l ON ((worker_id = worker_id))),
+    clock
+  WHERE ((seen_at IS NOT NULL) AND (GREATEST(seen_at, claimed_at) < (clock.now - '00:00:45'::interval)));
 
 ALTER TABLE alkstore._event ALTER COLUMN batch_id ADD GENERATED BY DEFAULT AS IDENTITY (
     SEQUENCE NAME alkstore._event_batch_id_seq

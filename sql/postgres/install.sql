@@ -187,6 +187,7 @@ SET LOCAL client_min_messages = warning;
 \ir ops/held_queues.sql
 \ir ops/doctor/server.sql
 \ir ops/doctor/declined.sql
+\ir ops/doctor/workers.sql
 \ir ops/doctor/rights.sql
 \ir ops/doctor/sequences.sql
 \ir ops/doctor/waits.sql

@@ -37,6 +37,7 @@ POSTGRES_ONLY = {
     "ops/doctor/rights.sql": "SQLite has no roles",
     "ops/doctor/server.sql": "SQLite has no server",
     "ops/doctor/waits.sql": "SQLite does not show who holds its lock",
+    "ops/doctor/workers.sql": "in ops/doctor/clients.sql on SQLite; Citus needs a separate view",
     "core/new_tenants.sql": "a SQLite script cannot print a warning",
     "core/sequences.sql": "SQLite's counters are rows, and are copied with the others",
     "ops/doctor/sequences.sql": "SQLite's counters are rows",

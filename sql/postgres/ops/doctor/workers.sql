@@ -1,0 +1,23 @@
+-- The finding about silent workers, for ../doctor.sql. It cannot be part of _doctor_claims: Citus has copied that view to its nodes,
+-- where _activity does not exist.
+CREATE OR REPLACE VIEW alkstore._doctor_workers AS
+WITH clock AS (SELECT alkstore._now() AS now),
+claim AS MATERIALIZED (SELECT j.worker_id, j.claimed_at, j.claim_expires_at FROM alkstore._job j WHERE NOT j.ready AND j.worker_id IS NOT NULL),
+-- seen_at is NULL if the worker has checked out.
+last_check_in AS MATERIALIZED (
+  SELECT DISTINCT ON (a.worker_id) a.worker_id, a.seen_at FROM alkstore._activity a WHERE a.worker_id > ''
+  ORDER BY a.worker_id, a.minute DESC, a.seen_at DESC NULLS LAST
+)
+-- A claim is a sign of life too, because a worker continues when its check-ins fail.
+SELECT
+  'warning' AS severity, 'silent worker' AS finding, c.worker_id AS subject, greatest(l.seen_at, c.claimed_at) AS since,
+  'silent: the worker holds ' || c.jobs || CASE c.jobs WHEN 1 THEN ' job' ELSE ' jobs' END || ', but has stopped checking in' AS detail,
+  -- A loop, because Citus refuses a call for each row of a query on jobs.
+  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- if it is dead, run alkstore end-claims, or: DO $claims$ DECLARE q text; BEGIN'
+  ' FOR q IN SELECT DISTINCT queue FROM %1$s.jobs WHERE worker_id = %2$s LOOP PERFORM %1$s.end_claims(q, %2$s); END LOOP; END $claims$;'
+    AS remedy
+FROM (
+  SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c, clock WHERE c.claim_expires_at >= clock.now
+  GROUP BY c.worker_id) c
+JOIN last_check_in l ON l.worker_id = c.worker_id, clock
+WHERE l.seen_at IS NOT NULL AND greatest(l.seen_at, c.claimed_at) < clock.now - interval '45 seconds';
