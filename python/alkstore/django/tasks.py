@@ -32,7 +32,7 @@ from . import immediate, results
 from .backport import refuse_outdated
 from .declarations import declared_history, declared_limits, register_name
 from .framework import Task, TaskResult, is_task, task_backends
-from .producer import DjangoProducer, DjangoTree, StoringBackend, name_of
+from .producer import DjangoProducer, DjangoTree, StoringBackend, _mistakes, name_of
 from .task_class import AlkstoreTask, Batch, given
 
 __all__ = [
@@ -160,6 +160,8 @@ def task_options(
                     declared.func.__module__,
                 )
             _schedules[name_of(declared)] = declared, validate_schedule(schedule)
+        if name_of(declared) in _schedules:
+            _mistakes.periodic.add(name_of(declared))
         return declared
 
     return decorate

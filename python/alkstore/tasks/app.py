@@ -527,6 +527,7 @@ class App:
         if options.get("schedule") is not None:
             check_periodic_call(name, function)
             schedule = validate_schedule(options["schedule"])
+            self._mistakes.periodic.add(name)
             self._periodic.append(
                 PeriodicTask.calling(name, schedule, task.queue, declared, definition.overlap)
             )

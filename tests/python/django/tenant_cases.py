@@ -4,20 +4,22 @@
 
 from importlib import import_module
 
+from django.db import transaction
 from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption
 from alkstore.django.checks import check_settings
 from alkstore.django.framework import Task as FrameworkTask
-from alkstore.django.tasks import continue_with, current_job
+from alkstore.django.tasks import continue_with, current_job, task_options
 from alkstore.django.testing import run_tasks
 
 task = import_module(FrameworkTask.__module__.removesuffix(".base")).task
+EXPECTED = {n: ("acme", "own", None)[n // 10] for n in (*range(13), 20, 21, 22)}
 seen = {}
 
 
-def using_backend(path):
-    return override_settings(TASKS={"default": {"BACKEND": path}})
+def using_backend(path, **others):
+    return override_settings(TASKS={"default": {"BACKEND": path, **others}})
 
 
 @task
@@ -59,6 +61,12 @@ def cancelling():
     seen["cancelled"] = note.cancel(note.enqueue(0).id)
 
 
+@task_options(name="sync", overlap=False)
+@task_options(schedule="@every 1h")
+@task
+def sync(): ...
+
+
 @override_settings(ALKSTORE_INHERIT_TENANT=True)
 class Inheritance(TransactionTestCase):
     def setUp(self):
@@ -67,12 +75,23 @@ class Inheritance(TransactionTestCase):
     def test_every_way_to_enqueue_inherits(self):
         outer.using(tenant="acme").enqueue()
         run_tasks()
-        expected = {n: ("acme", "own", None)[n // 10] for n in (*range(13), 20, 21, 22)}
-        self.assertEqual(seen, expected)
+        self.assertEqual(seen, EXPECTED)
 
     @using_backend("alkstore.django.tasks.InlineBackend")
     def test_inline_tasks_inherit(self):
         self.test_every_way_to_enqueue_inherits()
+
+    @using_backend("alkstore.django.tasks.InlineBackend", ON_COMMIT=True)
+    def test_tasks_that_run_on_commit_inherit(self):
+        with transaction.atomic():
+            outer.using(tenant="acme").enqueue()
+        self.assertEqual(seen, EXPECTED)
+
+    def test_a_job_that_can_overlap_its_periodic_task_warns(self):
+        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
+            note.using(tenant="acme").after([sync.prepare()]).enqueue(0)
+        self.assertIn("can overlap the scheduled runs", logs.output[0])
+        self.assertEqual(run_tasks(), 2)
 
     def test_a_task_cancels_the_job_that_it_enqueued(self):
         result = cancelling.using(tenant="acme").enqueue()

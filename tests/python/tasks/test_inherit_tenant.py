@@ -181,6 +181,31 @@ def test_a_task_cancels_the_jobs_that_it_enqueued(app, caplog, method):
     assert caplog.text.count(f"using(tenant=...).{method}()") == 1
 
 
+@pytest.mark.parametrize(
+    ("options", "choice", "warnings"),
+    [
+        ({}, {}, 1),
+        ({}, {"inherit_tenant": True}, 0),
+        ({}, {"inherit_tenant": False}, 0),
+        ({}, {"tenant": "acme"}, 0),
+        ({"schedule": None}, {}, 0),
+        ({"overlap": None}, {}, 0),
+    ],
+)
+def test_a_job_that_can_overlap_its_periodic_task_warns(app, caplog, options, choice, warnings):
+    options = {"schedule": "@every 1h", "overlap": False} | options
+    sync = app.task(lambda: None, name="sync", **options).using(**choice)
+
+    def outer():
+        sync.schedule("own", "@every 1h")
+        assert not caplog.messages
+        sync.enqueue()
+        sync.enqueue()
+
+    run_as("acme", app, outer)
+    assert caplog.text.count("can overlap the scheduled runs") == warnings
+
+
 def test_using_refuses_another_type(app):
     with pytest.raises(InvalidOption, match="inherit_tenant must be"):
         noting(app)[0].using(inherit_tenant="no")

@@ -140,6 +140,40 @@ def test_a_session_is_reusable_after_any_ending(pool, ran, note, broken):
     assert ran == ["a", "b"]
 
 
+@pytest.mark.parametrize("is_proxy", [True, False])
+def test_a_task_can_use_the_scoped_session_of_its_caller(app, pool, ran, note, is_proxy):
+    scoped = scoped_session(sessionmaker(pool))
+
+    @app.task
+    def confirm():
+        with scoped.begin():
+            note.using(tx=scoped).enqueue(scoped.scalar(COUNT))
+
+    with scoped.begin():
+        confirm.using(tx=scoped if is_proxy else scoped()).enqueue()
+        scoped.execute(text(INSERT))
+    assert ran == [1]
+
+
+@pytest.mark.parametrize("ending", ["remove", "leave open", "raise"])
+def test_a_task_does_not_change_the_scoped_session_of_its_caller(app, pool, ending):
+    scoped = scoped_session(sessionmaker(pool))
+    own = scoped()
+
+    @app.task(max_attempts=1)
+    def look():
+        scoped.scalar(COUNT)
+        if ending == "remove":
+            scoped.remove()
+        elif ending == "raise":
+            raise KeyError
+
+    look.using(tx=scoped).enqueue()
+    with suppress(KeyError):
+        scoped.commit()
+    assert (scoped(), own.in_transaction(), pool.pool.checkedout()) == (own, False, 0)
+
+
 def test_a_session_inside_the_transaction_of_a_test(pool, ran, note):
     with pool.connect() as connection:
         connection.execute(text(INSERT))

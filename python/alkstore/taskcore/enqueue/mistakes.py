@@ -16,6 +16,7 @@ class Mistakes:
     """Logs each of an application's mistakes once. It needs no lock, so it survives a fork."""
 
     def __init__(self, setting: str = "App(inherit_tenant=True)") -> None:
+        self.periodic: set[str] = set()  # the names of the tasks that declare a schedule
         self._setting = setting  # how this task API turns on the inheritance of tenants
         self._logged: dict[tuple[str, ...], object] = {}
         self._key_owners: dict[tuple[str, str], str] = {}  # task names, by queue and unique_key
@@ -32,6 +33,16 @@ class Mistakes:
                 parent,
                 child,
                 self._setting,
+            )
+
+    def check_overlap(self, task: str) -> None:
+        """A job of a task with `overlap=False` has inherited a tenant, and so has another queue."""
+        if task in self.periodic and self._is_first("overlap", task):
+            log.warning(
+                "task %r has overlap=False, but its job inherited a tenant, so it can overlap the "
+                "scheduled runs: call using(inherit_tenant=False), or using(inherit_tenant=True) "
+                "if this is intended",
+                task,
             )
 
     def check_key(self, task: str, queue: str, key: str, *, is_duplicate: bool) -> None:

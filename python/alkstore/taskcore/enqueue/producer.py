@@ -173,7 +173,7 @@ class Producer:
     def _in_running_tenant(self) -> Self:
         return self._inheriting(tenant) if (tenant := self._running_tenant()) else self
 
-    def _inheriting(self, tenant: str) -> Self:
+    def _inheriting(self, tenant: str, *, is_schedule: bool = False) -> Self:
         """Return a copy with a tenant that the caller did not name, which an error must explain."""
         task = self._with_tenant(tenant)
         definition = task._definition
@@ -184,6 +184,8 @@ class Producer:
                 f"{error}. Task {self.name!r} inherited this tenant, which "
                 "using(inherit_tenant=False) prevents"
             ) from None
+        if not (definition.overlap or is_schedule or "inherit_tenant" in self._changes):
+            definition.mistakes.check_overlap(self.name)
         return task
 
     def _with_tenant(self, tenant: str) -> Self:
@@ -283,7 +285,8 @@ class Producer:
 
     def _schedule(self, store: StoreCalls[Any], key: Any, when: Any, args: Any, kwargs: Any) -> Any:
         if tenant := self._running_tenant():
-            return self._inheriting(tenant)._schedule(store, key, when, args, kwargs)
+            task = self._inheriting(tenant, is_schedule=True)
+            return task._schedule(store, key, when, args, kwargs)
         self._find_queue(store, self.queue)  # refuses a tenant that would bypass a limit
         options = self._all_options() | {"tx": None}
         return self._schedules(store).set(

@@ -5,8 +5,8 @@ A rollback to a savepoint needs no handling here: inline mode skips the jobs tha
 
 from __future__ import annotations
 
-from collections.abc import Callable
-from contextlib import AsyncExitStack, ExitStack
+from collections.abc import Callable, Iterator
+from contextlib import AsyncExitStack, ExitStack, contextmanager
 from functools import partial
 from typing import Any, Protocol, TypeAlias
 from weakref import WeakKeyDictionary
@@ -87,6 +87,7 @@ class _SessionCommit(Commit):
     """Listens to one SQLAlchemy session, for all of its transactions."""
 
     _has_committed = False
+    scoped: Any = None  # the scoped_session, if the current transaction's `tx` was one
 
     def after_commit(self, session: Any) -> None:
         self._has_committed = not session.in_nested_transaction()
@@ -96,30 +97,51 @@ class _SessionCommit(Commit):
         if transaction.parent is not None:
             return
         has_committed, self._has_committed = self._has_committed, False
+        scoped, self.scoped = self.scoped, None
         if not (has_committed and self.jobs):
             self.jobs.clear()
-        elif (bind := session.get_bind()).dialect.is_async:
+            return
+        # A task may use this session, which would refuse until `with session.begin()` has exited.
+        session._trans_context_manager = None
+        if (bind := session.get_bind()).dialect.is_async:
             from sqlalchemy.ext.asyncio import async_session
             from sqlalchemy.util import await_only
 
             await_only(self.arun(_if_in_transaction(getattr(async_session(session), "bind", None))))
+        elif scoped and not _if_in_transaction(bind):
+            with _new_session(scoped):
+                self.run()
         else:
             self.run(_if_in_transaction(bind))
+
+
+@contextmanager
+def _new_session(scoped: Any) -> Iterator[None]:
+    """Keep tasks from closing their caller's session, or leaving a transaction open in it."""
+    callers = scoped()
+    scoped.registry.clear()
+    try:
+        yield
+    finally:
+        scoped.remove()
+        scoped.registry.set(callers)
 
 
 _sessions: WeakKeyDictionary[Any, _SessionCommit] = WeakKeyDictionary()
 
 
-def _session_commit(session: Any) -> Commit:
+def _session_commit(tx: Any) -> Commit:
     from sqlalchemy import event
 
-    if hasattr(session, "session_factory"):  # a scoped session
-        session = session()
+    is_scoped = hasattr(tx, "session_factory")
+    session = tx() if is_scoped else tx
     session = getattr(session, "sync_session", session)
     if session not in _sessions:
         commit = _sessions[session] = _SessionCommit()
         event.listen(session, "after_commit", commit.after_commit)
         event.listen(session, "after_transaction_end", commit.after_transaction_end)
+    if is_scoped:
+        _sessions[session].scoped = tx
     return _sessions[session]
 
 
