@@ -3,11 +3,12 @@
 from __future__ import annotations
 
 import argparse
+import sys
 from collections.abc import Sequence
 
 from ..errors import InvalidOption
 from ..ops.formatting import condition_named, status_word
-from ..ops.job_filter import JobFilter
+from ..ops.job_filter import UNLISTED_STATES, JobFilter
 from ..ops.timestamps import past_time, to_unix
 from .arguments import add_queue, describe_queue, queue_name
 from .errors import UsageError
@@ -30,6 +31,8 @@ def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence
     words = ", ".join(map(status_word, conditions))
 
     def condition(word: str) -> str:
+        if word in UNLISTED_STATES:
+            raise argparse.ArgumentTypeError(UNLISTED_STATES[word])
         if condition_named(word) not in conditions:
             raise argparse.ArgumentTypeError(f"invalid choice: {word!r} (choose from {words})")
         return condition_named(word)
@@ -67,6 +70,13 @@ def given_filters(options: argparse.Namespace) -> set[str]:
         # It would match every job, and is usually an unset shell variable.
         if getattr(options, name) == "":
             raise UsageError(f"--{name} is empty: give it a value, or omit the option")
+    if options.condition == "waiting" and not options.json:
+        # The state of this name is wider, but scripts that cancel jobs rely on the condition.
+        print(
+            "alkstore: --condition waiting selects only jobs that wait for their children or a "
+            "serial key; other jobs that have yet to run are ready or delayed",
+            file=sys.stderr,
+        )
     names = ("condition", "id", "since", "before", *_TEXT_FILTERS)
     return {name for name in names if getattr(options, name) is not None}
 

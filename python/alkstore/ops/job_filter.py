@@ -11,6 +11,12 @@ from .json_text import ESCAPED_BACKSLASH, TASK_CHARS, json_pattern
 from .views import COUNTS, Views
 
 CONDITIONS = (*COUNTS, "live")
+# The states of get_status() that no view lists.
+UNLISTED_STATES = {
+    "cancelled": "cancelled jobs cannot be selected, because cancelling deletes a job; if its "
+    "queue has history, look up the job by its ID",
+    "unknown": "unknown jobs cannot be selected, because the database has no record of them",
+}
 _MAX_CHARS = 1000
 
 
@@ -38,6 +44,8 @@ class JobFilter:
 
     def __post_init__(self) -> None:
         if self.condition is not None and self.condition not in CONDITIONS:
+            if reason := UNLISTED_STATES.get(str(self.condition)):
+                raise InvalidOption(f"invalid_option: {reason}")
             raise InvalidOption(
                 "invalid_option: condition must be one of "
                 f"{', '.join(map(status_word, CONDITIONS))}, "

@@ -161,3 +161,22 @@ def test_an_empty_or_unclear_selection_changes_nothing(command, listed):
 @sqlite_only
 def test_an_option_may_stand_between_the_queue_and_the_id(command):
     assert command("cancel", "hooks", "--outbox", "8")[1] == "cancelled job 8 in outbox hooks\n"
+
+
+@sqlite_only
+@pytest.mark.parametrize("name", ["jobs", "dead", "cancel", "reschedule", "revive", "discard"])
+def test_a_state_that_cannot_be_searched_is_explained(command, name):
+    for state, advice in (("cancelled", "by its ID"), ("unknown", "no record")):
+        status, output, error = command(name, "mail", "--condition", state)
+        assert (status, output) == (2, "")
+        assert advice in error
+
+
+@sqlite_only
+@pytest.mark.parametrize("line", ["jobs", "cancel --yes", "reschedule --priority 1 --yes"])
+def test_the_waiting_condition_says_that_it_omits_ready_jobs(command, store, line):
+    status, _, error = command(*line.split(), "mail", "--condition", "waiting")
+    assert status == 0
+    assert error.count("ready or delayed") == 1
+    assert store.queue("mail").get_status(6).state == "waiting"
+    assert command(*line.split(), "mail", "--condition", "waiting", "--json")[2] == ""

@@ -258,3 +258,11 @@ def test_a_job_that_was_cancelled_before_its_first_attempt_has_a_page(app, store
     queue = recorded(store)
     queue.cancel(job_id := queue.enqueue(1))
     assert "<p>Cancelled</p>" in app.get(f"/job?queue=q&id={job_id}").text
+
+
+def test_the_job_list_explains_states_that_differ_from_its_conditions(app):
+    assert "ready or delayed" in get(app, "jobs?condition=waiting").text
+    assert "ready or delayed" not in get(app, "jobs?condition=ready").text
+    response = app.get("/jobs?condition=cancelled")
+    assert response.status_code == 400
+    assert "by its ID" in response.text
