@@ -48,7 +48,7 @@ def test_the_counts_survive_json(page: ModuleType) -> None:
 
 def test_the_caller_of_a_pipeline_sees_that_step_two_died(page: ModuleType, store: Store) -> None:
     good, bad = page.process("talk.mov"), page.process("talk.txt")
-    page.app.worker(queues=["videos"], burst=True).run()
+    page.app.worker(queues=["videos", "encoding"], burst=True).run()
     status = page.pipeline.wait(good, timeout_s=60)
     assert (status.state, status.batch.succeeded) == ("succeeded", 3)
     status = page.pipeline.wait(bad, timeout_s=60)
