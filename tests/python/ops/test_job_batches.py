@@ -246,7 +246,8 @@ def test_a_finished_batch_is_shown_from_the_history(command, store, target, end)
     assert "3 total, 0 remaining, 1 succeeded, 2 dead, 0 cancelled" in command("get", "1")[1]
     app = client(web.app(target, write=True))
     page = Page(app.get("/job?id=1").text)
-    assert f"batch state: {state} Total 3 Remaining 0 Succeeded 1 Dead 2 Cancelled 0" in page.text
+    shown = "succeeded" if state == "done" else state
+    assert f"batch state: {shown} Total 3 Remaining 0 Succeeded 1 Dead 2 Cancelled 0" in page.text
     assert ("Dead children" in page.text, "Deleted" in page.text, page.forms) == (False, False, [])
     assert command("get", "reports", "1", "--tenant", "b")[0] == 3
     assert app.get("/job?queue=parts&id=1").status_code == 404
