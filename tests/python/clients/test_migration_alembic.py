@@ -1,5 +1,8 @@
 """The Alembic recipe of docs/guides/migrations.md, and the filter for autogenerate."""
 
+import tomllib
+from pathlib import Path
+
 import pytest
 import sqlalchemy as sa
 from alembic.autogenerate import compare_metadata
@@ -11,6 +14,9 @@ from tests.harness import releases
 from tests.python.helpers.migration_checks import MigrationToolTests, assert_jobs_run, execute
 from tests.python.helpers.migration_tools import Alembic
 
+PYPROJECT = Path(__file__).parents[3] / "pyproject.toml"
+PLUGIN = "alembic.autogenerate.alkstore"
+
 
 class TestAlembic(MigrationToolTests):
     tool = Alembic
@@ -19,6 +25,28 @@ class TestAlembic(MigrationToolTests):
         hook = "include_name=exclude_alkstore"
         migrated.edit("migrations/env.py", hook, f"include_schemas=True, {hook}")
         assert "No new upgrade operations" in migrated.run("alembic check")
+
+    def test_the_plugin_keeps_the_tables_without_the_filter(self, project):
+        # An editable installation keeps the entry points that it was installed with.
+        plugins = tomllib.loads(PYPROJECT.read_text())["project"]["entry-points"]["alembic.plugins"]
+        entry_points = f"[alembic.plugins]\n{PLUGIN} = {plugins[PLUGIN]}"
+        project.write("alkstore-0.dist-info/METADATA", "Name: alkstore\nVersion: 0")
+        project.write("alkstore-0.dist-info/entry_points.txt", entry_points)
+        project.edit("migrations/env.py", "from alkstore.*", "")
+        project.edit("migrations/env.py", "include_name=.*", "include_schemas=True,")
+        project.run(project.migrate)
+        install = alkstore.migration_statements(project.engine, schema="jobs")
+        execute(project.target, ";\n".join([*install, "CREATE TABLE _job (id int)"]))
+        if project.engine != "sqlite":
+            execute(
+                project.target,
+                "DO $$ BEGIN EXECUTE format('ALTER DATABASE %I SET search_path = public, jobs', "
+                "current_database()); END $$",
+            )
+        project.run("PYTHONPATH=.:$PYTHONPATH alembic revision --autogenerate --rev-id 2 -m new")
+        lines = (project.folder / "migrations/versions/2_new.py").read_text().splitlines()
+        operations = [line.strip() for line in lines if line.startswith("    op.")]
+        assert operations == ["op.drop_table('_job')", "op.create_table('_job',"]
 
     def test_offline_mode_writes_sql_that_installs(self, project):
         project.add_alkstore()
@@ -30,6 +58,7 @@ def tables_to_drop(url, hook, **options):
     """What autogenerate would drop from a database if there were no models."""
     with sa.create_engine(url, poolclass=sa.NullPool).connect() as connection:
         options["include_name"] = hook(connection)
+        options["autogenerate_plugins"] = ["alembic.autogenerate.*", f"~{PLUGIN}"]
         assert not connection.in_transaction()
         context = MigrationContext.configure(connection, opts=options)
         changes = compare_metadata(context, sa.MetaData())
