@@ -6,9 +6,9 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import partial
 
-from ..calls import batches
+from ..calls import Call, batches
 from ..calls.arguments import may_have_tenants, split_tenant
-from ..calls.reserved import TENANT_MARK
+from ..calls.reserved import RESERVED_PREFIX, TENANT_MARK
 from ..store import Store
 from .views import Views
 
@@ -19,6 +19,33 @@ KINDS = {
     "history": "job_history WHERE",
     "schedules": "schedules WHERE",
 }
+
+_SCANNED_TABLES = (
+    "job_2",
+    "dead_job",
+    "ended_batch",
+    "status",
+    "child",
+    "notice",
+    "payload",
+    "attempt",
+)
+_FEW_ROWS, _MANY_ROWS = 100, 20_000  # a step reads the latter number anyway
+
+
+def has_outdated_statistics(store: Store) -> bool:
+    """True if SQLite takes a large table for a tiny one, so that each step may read all of it."""
+
+    def finds(source: str, *values: str | int) -> bool:
+        return store._engine.execute(Call(f"SELECT 1 FROM {source}", values, bool))
+
+    if not store._calls.SINGLE_WRITER or not finds("sqlite_schema WHERE name = 'sqlite_stat1'"):
+        return False
+    was_small = "sqlite_stat1 WHERE tbl = ? GROUP BY tbl HAVING max(CAST(stat AS INTEGER)) < ?"
+    return any(
+        finds(was_small, table, _FEW_ROWS) and finds(f"{table} LIMIT 1 OFFSET ?", _MANY_ROWS)
+        for table in (RESERVED_PREFIX + name for name in _SCANNED_TABLES)
+    )
 
 
 def count_tenant(views: Views, tenant: str) -> dict[str, Counter[str]]:
@@ -48,7 +75,8 @@ def count_history(views: Views, queue: str, older_than_s: int) -> int:
 def erase_tenant(store: Store, tenant: str) -> Iterator[int]:
     """Erase a tenant. Yields how many records each step deleted, even if 0."""
     step = partial(store._calls.erase, "erase_tenant", tenant=tenant)
-    return batches.in_steps(store._calls, store._engine.execute, step)
+    for _ in range(2):  # the first scan may continue an interrupted one, and miss jobs behind it
+        yield from batches.in_steps(store._calls, store._engine.execute, step)
 
 
 def purge_history(store: Store, queue: str, older_than_s: int) -> Iterator[int]:

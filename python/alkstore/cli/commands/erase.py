@@ -96,6 +96,12 @@ def _erase_tenant(options: argparse.Namespace) -> Iterable[str]:
             "invalid_name: tenant must not start with the reserved prefix __alkstore_"
         )
     with open_store(options) as store:
+        if erasure.has_outdated_statistics(store):
+            print(
+                "alkstore: warning: SQLite's statistics are from nearly empty tables, so the "
+                "erasure may be slow and delay other writers; run ANALYZE first",
+                file=sys.stderr,
+            )
         if not options.yes:
             print(_preview(options, tenant), file=sys.stderr)
             confirm(

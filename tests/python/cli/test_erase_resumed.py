@@ -1,0 +1,42 @@
+"""An erasure after an interrupted one, and with outdated SQLite statistics."""
+
+import sqlite3
+from contextlib import closing
+
+import pytest
+
+import alkstore
+from alkstore.cli.main import main
+from alkstore.ops import erasure
+from tests.python.helpers.erasure import search, step
+
+
+@pytest.mark.parametrize("is_command", [False, True])
+def test_a_resumed_erasure_finds_a_job_that_was_committed_behind_it(pg_url, is_command):
+    with alkstore.open(pg_url) as store, alkstore.open(pg_url) as producer:
+        with producer.transaction() as tx:
+            producer.queue("q").tenant("acme").enqueue("secret", tx=tx)
+            store.queue("q").enqueue_batch(range(2100))
+            assert step(store, "acme", n=1) == (0, False)
+        if is_command:
+            assert not main(["erase-tenant", "acme", "--yes", "--url", pg_url])
+        else:
+            assert store.erase_tenant("acme") == 1
+    assert search(pg_url, "secret") == []
+
+
+def test_the_command_reports_outdated_statistics(sqlite_path, capsys, monkeypatch):
+    def warns():
+        assert not main(["erase-tenant", "acme", "--yes", "--url", str(sqlite_path)])
+        return "run ANALYZE" in capsys.readouterr().err
+
+    monkeypatch.setattr(erasure, "_MANY_ROWS", 200)
+    with alkstore.open(sqlite_path) as store, closing(sqlite3.connect(sqlite_path)) as connection:
+        store.queue("q").enqueue(0)
+        assert not warns()
+        connection.execute("ANALYZE")
+        assert not warns()
+        store.queue("q").enqueue_batch(range(300))
+        assert warns()
+        connection.execute("ANALYZE")
+        assert not warns()
