@@ -83,6 +83,13 @@ class ClaimedJob:
         self.activity.busy += 1
         return True
 
+    def expiry_note(self) -> str:
+        """Return the end of a message about a lost claim, if `expires_s` can be the cause."""
+        job, held_s = self.job, time.monotonic() - self._requested_at
+        if job.expires_at is None or held_s < (job.expires_at - job.claimed_at).total_seconds():
+            return ""
+        return "; the job has outlasted its expires_s, which also ends a running job"
+
     def drop_payload(self) -> None:
         """Free the payload, because the job may wait a long time for its ack during an outage."""
         if self.size > _SMALL_PAYLOAD_BYTES:

@@ -12,6 +12,7 @@ from math import inf
 from ..calls import FETCH_BYTES, Claim
 from ..consume.claimed_job import ClaimedJob, independent_parts
 from ..engines.interface import Engine, Session
+from ..engines.sqlite.leaks import collector
 from ..errors import Busy, StoreClosed, Unavailable
 from .outcomes import Outcome, encode, read_retry_times, report, send_without_result
 
@@ -107,9 +108,10 @@ class Completer:
             outcome.conclude(is_accepted=not result)
             if outcome.is_lost and call != "release":
                 log.warning(
-                    "%s: the %s was rejected because the claim expired or the job was cancelled",
+                    "%s: the %s was rejected because the claim expired or the job was cancelled%s",
                     outcome.claimed,
                     call,
+                    outcome.claimed.expiry_note(),
                 )
         if batch is self._sending:
             self._sending = []
@@ -185,6 +187,7 @@ class Completer:
 
     def _defer(self, outcome: Outcome, has_failed: bool) -> None:
         outcome.flush_log()  # the traceback may refer to the connection that holds the lock
+        collector.is_needed = True
         outcome.has_failed = has_failed
         outcome.resend_in_s = min(max(2 * outcome.resend_in_s, _FIRST_RESEND_S), _MAX_RESEND_S)
         outcome.resend_at = time.monotonic() + outcome.resend_in_s

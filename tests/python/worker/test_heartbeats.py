@@ -125,3 +125,21 @@ def test_heartbeats_start_in_time_for_a_later_job_with_a_shorter_lease(store: St
             job_id = fast.enqueue(2)
             until(lambda: beats[job_id] >= 4)
             done.set()
+
+
+@pytest.mark.slow
+def test_a_rejected_ack_names_expires_s_only_after_that_deadline(
+    store: Store, gate: Gate, caplog: pytest.LogCaptureFixture
+) -> None:
+    queue = store.queue("q")
+    with running(store, {"q": gate}, concurrency=2, poll_s=0.1):
+        cancelled = queue.enqueue(1, expires_s=3600)
+        until(lambda: gate.begun)
+        expired = queue.enqueue(2, expires_s=3)
+        until(lambda: len(gate.begun) == 2)
+        queue.cancel(cancelled)
+        until(lambda: (queue.sweep_expired(), queue.get_status(expired).state)[1] == "dead")
+        gate.open()
+    rejected = {int(line.split()[1]): line for line in warnings(caplog) if "rejected" in line}
+    assert "expires_s" in rejected[expired]
+    assert "expires_s" not in rejected[cancelled]

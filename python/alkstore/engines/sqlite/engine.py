@@ -21,7 +21,7 @@ from ..adapters import SQLITE, execute_on, execute_on_async, sqlite_rows
 from ..inspection import Inspection, check_version, missing_objects
 from ..interface import Engine, Session
 from ..retries import LogThrottle
-from . import connections
+from . import connections, leaks
 from .connections import Connection, connected, switch_to_wal
 from .errors import errors_by_code, is_busy, raise_by_code
 from .installation import install
@@ -128,12 +128,15 @@ class SqliteSession(Session):
 
     def _execute_retrying(self, connection: sqlite3.Connection, call: Call[Any]) -> Rows:
         """Execute a call, and retry for up to the busy timeout while the file is locked."""
-        deadline = time.monotonic() + self._busy_timeout_s
+        started_at = time.monotonic()
         while True:
             try:
                 return sqlite_rows(connection, call)
             except Exception as error:
-                if not is_busy(error) or time.monotonic() >= deadline:
+                waited_s = time.monotonic() - started_at
+                if is_busy(error) and waited_s >= min(leaks.WAIT_S, self._busy_timeout_s):
+                    leaks.collector.collect()
+                if not is_busy(error) or waited_s >= self._busy_timeout_s:
                     raise_by_code(error, connection)
                     raise
             time.sleep(0.001)  # for some locks SQLite fails at once, without waiting

@@ -4,16 +4,20 @@ from __future__ import annotations
 
 import logging
 import os
+import sqlite3
 import sys
 import threading
 import time
 from abc import ABC, abstractmethod
 from collections.abc import Callable, Collection
 from contextlib import AbstractContextManager, suppress
+from inspect import CO_OPTIMIZED
+from traceback import walk_tb
 from types import FrameType
 from typing import NoReturn
 
 from ...consume.claimed_job import ClaimedJob
+from ...engines.sqlite.leaks import collector
 from ..handlers import Route
 from ..outcomes import (
     Fail,
@@ -141,6 +145,9 @@ class InProcessExecutor(Executor):
             return
         else:
             outcome = outcome_of(claimed, error, self._settings.tracebacks, awaits_reply=True)
+            if outcome.pending_log and holds_transaction(error):
+                outcome.flush_log()  # the reply would wait for that transaction
+        collector.is_needed = True
         self._on_outcome(outcome)
 
     def _start_waiting_for_signal(self, claimed: ClaimedJob, error: BaseException) -> bool:
@@ -168,6 +175,21 @@ def is_from_signal(error: BaseException) -> bool:
             causes = [each.__cause__, None if isinstance(each, Fail | Retry) else each.__context__]
             causes += each.exceptions if isinstance(each, BaseExceptionGroup) else ()
             errors += [cause for cause in causes if cause is not None and cause not in errors]
+    return False
+
+
+def holds_transaction(error: BaseException) -> bool:
+    """True if a local variable in the traceback is a SQLite connection with an open transaction."""
+    # The first frame is the executor's. Reading its variables would keep a copy of `error` there.
+    for frame, _ in list(walk_tb(error.__traceback__))[1:]:
+        is_function = frame.f_code.co_flags & CO_OPTIMIZED  # other code can have any namespace
+        for value in list(frame.f_locals.values()) if is_function else ():
+            if type(value) is sqlite3.Cursor:
+                value = value.connection
+            if issubclass(type(value), sqlite3.Connection):  # isinstance() evaluates lazy objects
+                with suppress(sqlite3.Error):  # it is closed
+                    if value.in_transaction:
+                        return True
     return False
 
 

@@ -2,12 +2,14 @@
 
 from __future__ import annotations
 
+import gc
 import io
 import logging
 import mmap
 import multiprocessing
 import os
 import pickle
+import selectors
 import socket
 import sys
 import threading
@@ -22,6 +24,7 @@ from traceback import format_exc, format_exception, format_exception_only
 from typing import TYPE_CHECKING, Any, ClassVar
 
 from ....consume.claimed_job import ClaimedJob
+from ....engines.sqlite import leaks
 from ....errors import AlkstoreError, Busy, Unavailable
 from ....job import JobHandle, check_result
 from ....observer import AwaitedJob, current_handler
@@ -38,7 +41,7 @@ from ...outcomes import (
     outcome_of,
     outcome_without_lifespan,
 )
-from ..base import exit_forked_child, is_from_signal
+from ..base import exit_forked_child, holds_transaction, is_from_signal
 from . import system
 from .interruption import Interruptions
 from .memory import resident_mb
@@ -70,6 +73,19 @@ if TYPE_CHECKING:
 log = logging.getLogger("alkstore")
 
 
+class _CollectingReader(socket.SocketIO):
+    """Collects garbage while the child is idle, because the worker may be waiting for its lock."""
+
+    def readinto(self, buffer: Any) -> int | None:
+        while leaks.collector.is_needed:
+            with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
+                selector.register(self, selectors.EVENT_READ)
+                if selector.select(max(leaks.WAIT_S, leaks.collector.due_in_s())):
+                    break
+            leaks.collector.collect()
+        return super().readinto(buffer)
+
+
 class _Channel:
     """The child's end of the socket. Any thread may send."""
 
@@ -79,7 +95,7 @@ class _Channel:
         self._interruptions = interruptions
         self._socket = connection
         self._socket.set_inheritable(False)
-        self._reader = self._socket.makefile("rb")
+        self._reader = io.BufferedReader(_CollectingReader(connection, "rb"))
         self._lock = threading.RLock()
         self._pid = os.getpid()
 
@@ -131,10 +147,13 @@ def main(*inherited: int) -> None:
             # This comes first, so that a payload which exhausts the memory uses up its attempts.
             receipt[RECEIPT_BYTE] = 1
             finished = child.run(decode_job(channel.read(size)))
+            if child.has_open_transaction:  # the next job may start before the child is idle
+                gc.collect()
             child.check_memory()
             channel.send(finished)
             if finished.awaits_reply:
                 child.log_failure()
+            leaks.collector.is_needed = child.is_on_sqlite
 
 
 def _is_transient(error: BaseException) -> bool:
@@ -180,6 +199,7 @@ class _Child:
             check_result(initializer())
         self._routes = Routes(pickle.loads(setup.handlers), setup.timeout_s)
         self._store = self._cleanup.enter_context(pickle.loads(setup.store)())
+        self.is_on_sqlite: bool = self._store._calls.SINGLE_WRITER
         self._max_memory_mb = setup.max_memory_mb
         self._tracebacks = setup.tracebacks
         self._lifespan = LifespanScope(pickle.loads(setup.lifespan))
@@ -205,7 +225,7 @@ class _Child:
     def run(self, fields: dict[str, Any]) -> Finished:
         job = object.__new__(_ChildJob)
         vars(job).update(fields, _store=self._store)
-        self._is_signalled = False
+        self._is_signalled = self.has_open_transaction = False
         self._called_at = monotonic()
         self._on_end: Callable[..., None] | None = None
         try:
@@ -278,6 +298,9 @@ class _Child:
         if outcome.pending_log and job._state.timeout:
             outcome.pending_log = None
             return finished._replace(timeout_trace="".join(format_exception(error)).rstrip())
+        self.has_open_transaction = self.is_on_sqlite and holds_transaction(error)
+        if self.has_open_transaction:
+            outcome.flush_log()  # the reply would wait for that transaction
         if outcome.pending_log:
             self._unlogged: Outcome = outcome
         return finished._replace(

@@ -1,0 +1,30 @@
+"""Handlers that leave a write transaction open on their own SQLite connection."""
+
+import gc
+import sqlite3
+
+from alkstore.worker.handlers import HandlerLookup, Route
+
+
+def write(job):
+    gc.disable()  # an idle worker allocates too little to start a collection
+    connection = sqlite3.connect(job.payload["path"])
+    connection.execute("INSERT INTO account VALUES (1)")
+    if job.payload["raises"]:
+        raise ValueError("before the commit")
+
+
+async def write_async(job):
+    write(job)
+
+
+def _log_nothing(*_):
+    pass
+
+
+def _route(job):
+    """Like a task's route, this makes the exception wait for the database's reply."""
+    return Route(write_async if job.payload["is_async"] else write)._named("write", _log_nothing)
+
+
+LOOKUP = HandlerLookup(_route)
