@@ -21,6 +21,11 @@ _TABLES_ON_SEARCH_PATH = """
     WHERE c.relkind IN ('r', 'p') AND pg_catalog.pg_table_is_visible(c.oid)"""
 
 
+def is_sqlite_table(name: str) -> bool:
+    """True if a table of a SQLite file belongs to alkstore."""
+    return name == "alkstore_enqueue" or name.startswith(RESERVED_PREFIX)
+
+
 def exclude_alkstore(
     connection: Connection, *, schema: str = "alkstore", include_name: _IncludeName | None = None
 ) -> _IncludeName:
@@ -41,8 +46,7 @@ def exclude_alkstore(
 
     def is_alkstore(name: str, type_: str, parent_names: Any) -> bool:
         if connection.dialect.name == "sqlite":
-            is_ours = name == "alkstore_enqueue" or name.startswith(RESERVED_PREFIX)
-            return type_ == "table" and is_ours
+            return type_ == "table" and is_sqlite_table(name)
         if type_ == "schema":
             return name == schema
         # SQLAlchemy lists every table on the search path as part of the default schema.

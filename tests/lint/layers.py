@@ -17,7 +17,7 @@ PACKAGE = Path(__file__).resolve().parents[2] / "python/alkstore"
 # from those below it. docs/development.md shows the same table.
 LAYERS = {
     "integrations": "cli web ops django alembic testing pytest_plugin sqlite_utils_plugin "
-    "tasks runner taskcore __main__",
+    "alembic_plugin tasks runner taskcore __main__",
     "exports": "__init__",
     "runtime": "worker loops",
     "binding": "store awaited queue queue_base outbox stream schedules messages types",

@@ -6,12 +6,15 @@ SQLite it would also keep all other writers waiting until it ends.
 
 from __future__ import annotations
 
+import logging
 import time
 from collections.abc import Callable, Iterator
 from typing import TypeVar
 
 from ..errors import Busy
 from . import Call, Calls, Execute, Operation, Script
+
+log = logging.getLogger("alkstore")
 
 T = TypeVar("T")
 Step = Callable[[int], Call[tuple[int, bool]]]  # takes n, and returns (deleted, done)
@@ -76,8 +79,14 @@ def in_steps(calls: Calls, execute: Execute, step: Step) -> Iterator[int]:
         time.sleep(0 if deleted else _LOCKED_PAUSE_S)
 
 
-def all_steps(calls: Calls, step: Step, tx: object, busy: str, scans: bool) -> Operation[int]:
-    """Describe all steps. Without progress they raise Busy, with the message `busy`."""
+def all_steps(
+    calls: Calls, step: Step, tx: object, busy: str, scans: bool, rescans: bool = False
+) -> Operation[int]:
+    """Describe all steps. Without progress they raise Busy, with the message `busy`.
+
+    With `rescans` and no `tx`, a second scan follows, because the first may have continued an
+    interrupted one and missed the rows that were committed behind it.
+    """
     timeout_s = SCAN_TIMEOUT_S if scans and tx is None else LOCKED_TIMEOUT_S
     progress_at = time.monotonic()
 
@@ -99,6 +108,16 @@ def all_steps(calls: Calls, step: Step, tx: object, busy: str, scans: bool) -> O
             if not deleted and not calls.SINGLE_WRITER:  # time.sleep() could block an event loop
                 yield Call(f"SELECT 1 FROM pg_sleep({_LOCKED_PAUSE_S})", (), list)
 
-    if tx is not None:
-        return Call("", (), len, tx, in_tx)
-    return lambda execute: sum(map(checked, in_steps(calls, execute, step)))
+    def without_tx(execute: Execute) -> int:
+        nonlocal progress_at
+        total = sum(map(checked, in_steps(calls, execute, step)))
+        progress_at = time.monotonic()
+        try:
+            for deleted in in_steps(calls, execute, step) if rescans else ():
+                total += checked(deleted)
+        except Busy as error:
+            # Raising would keep a caller who repeats until success from ever finishing.
+            log.warning("the first scan finished, but the second did not: %s", error)
+        return total
+
+    return without_tx if tx is None else Call("", (), len, tx, in_tx)

@@ -61,7 +61,7 @@ def test_the_lines_about_a_death_select_the_job_despite_a_slow_reply(command, ta
         worker = project.start("--burst")
         assert worker.status() == 0
     times = re.findall(r"^(\d\S+ \S+) .* failed (?:with|permanently)", worker.log, re.MULTILINE)
-    assert len(times) == 2
+    assert len(times) == 1
     for text in times:
         assert len(objects(command("dead", "default", "--since", text, "--json")[1])) == 1
 

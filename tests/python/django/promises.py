@@ -16,7 +16,7 @@ from django.db import IntegrityError, ProgrammingError, connection, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 from django.utils import timezone, translation
 from shop.models import Order
-from shop.tasks import confirm, report
+from shop.tasks import confirm
 
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, RawJson, Snooze
 from alkstore.django import store
@@ -638,7 +638,7 @@ class Batches(TestCase):
         assert list(emails) == ["ada", "bob", "summary"]
 
     def test_a_batch_can_be_counted_and_cancelled(self):
-        parent_id, queue = int(report.enqueue().id), store.queue("default")
+        parent_id, queue = int(greet.enqueue().id), store.queue("default")
         queue.add_children(parent_id, "emails", [int(send.enqueue("ada").id)])
         with transaction.atomic():
             assert queue.cancel_batch(parent_id) == 2
@@ -648,7 +648,7 @@ class Batches(TestCase):
         assert (queue.cancel_batch(parent_id), run_tasks()) == (2, 0)
 
     def test_a_parent_runs_after_its_child_has_expired(self):
-        parent_id, emails = int(report.enqueue().id), store.queue("emails")
+        parent_id, emails = int(greet.enqueue().id), store.queue("emails")
         child_id = emails.enqueue({"task": send.module_path, "args": ["ada"]}, expires_s=1)
         store.queue("default").add_children(parent_id, "emails", [child_id])
         while emails.get_job(child_id).condition != "expired":
@@ -659,7 +659,7 @@ class Batches(TestCase):
         for email in ["ada", "bob"]:
             Order.objects.create(email=email)
         with transaction.atomic():
-            parent_id = int(report.enqueue().id)
+            parent_id = int(greet.enqueue().id)
             child_ids = [int(confirm.enqueue(order.pk).id) for order in Order.objects.all()]
             store.queue("default").add_children(parent_id, "emails", child_ids)
         assert [run_tasks(queue) for queue in ("default", "emails", "default")] == [0, 2, 1]

@@ -1,7 +1,6 @@
 """An Alembic plugin that keeps autogenerate from dropping alkstore's tables.
 
-Alembic 1.18 and later load it at import, in every project of the environment. It is therefore
-outside the package and does not import it.
+Alembic 1.18 and later load it at import, in every project of the environment.
 """
 
 from __future__ import annotations
@@ -11,6 +10,8 @@ import sys
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any
+
+from .alembic import is_sqlite_table
 
 # The default env.py disables existing loggers, except those below "alembic".
 _log = logging.getLogger("alembic.autogenerate.alkstore")
@@ -55,11 +56,7 @@ def _keep_tables(context: Any, upgrade: Any) -> Any:
 
 def _alkstore_tables(connection: Any, tables: _Tables) -> _Tables:
     if connection.dialect.name == "sqlite":
-        return {
-            (schema, name)
-            for schema, name in tables
-            if name == "alkstore_enqueue" or name.startswith("__alkstore_")
-        }
+        return {(schema, name) for schema, name in tables if is_sqlite_table(name)}
     found: _Tables = set()
     if connection.dialect.name == "postgresql":
         for schema, name, is_on_search_path in connection.exec_driver_sql(_POSTGRES_TABLES):
