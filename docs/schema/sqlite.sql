@@ -4821,4 +4821,4 @@ FROM (
   FROM shown f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.19.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.20.0';

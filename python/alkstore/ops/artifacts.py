@@ -41,6 +41,7 @@ _EARLIER_RELEASES = [
     "0.16.0",
     "0.17.0",
     "0.18.0",
+    "0.19.0",
 ]
 # End of generated lines
 
