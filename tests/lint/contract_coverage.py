@@ -33,6 +33,7 @@ POSTGRES_ONLY_CLAUSES = {
     "viewer": "SQLite has no roles",
     "sequences": "SQLite's counters are rows, and are copied with the others",
     "wake": "SQLite consumers watch PRAGMA data_version",
+    "tenant-wake": "SQLite workers list the tenants",
     "stream-complete": "SQLite has one writer at a time",
     "snapshot": "on SQLite no event becomes visible before one that was published earlier",
 }

@@ -22,7 +22,8 @@ import { setTimeout as sleep } from "node:timers/promises";
  * @property {(claim: Claim) => Promise<Batch | undefined>} getBatch
  * @property {(claim: Claim) => Promise<(string | null)[]>} childResults
  * @property {(queue: string, parent: string, children: string[]) => Promise<Int64>} createBatch
- * @property {(queue: string, wake: () => void, stop: AbortSignal) => Promise<void>} listen Runs until `stop` or an error.
+ * @property {(queue: string, wake: (queue?: string) => void, stop: AbortSignal) => Promise<void>} listen Runs until `stop` or an error.
+ *   `wake` receives the queue that may have a job, or nothing if any tenant may have one.
  * @property {(error: unknown) => boolean} isTransient Whether the call that failed may succeed later.
  * @property {() => unknown} close
  */
@@ -88,13 +89,21 @@ async function postgres(url) {
       const ended = new AbortController();
       const end = () => ended.abort();
       stop.addEventListener("abort", end);
-      client.on("error", end).on("notification", wake);
+      client.on("error", end);
       try {
         await client.connect();
         closeWithoutReply(client);
-        const { rows } = await client.query("SELECT alkstore.wake_channel($1) AS channel", [queue]);
-        await client.query(`LISTEN ${client.escapeIdentifier(rows[0].channel)}`);
-        wake(); // A job may have arrived while no connection was listening.
+        const prefix = `${queue}/tenant=`;
+        const sql = "SELECT alkstore.wake_channel($1) AS own, alkstore.wake_channel($2) AS tenants";
+        const [{ own, tenants }] = (await client.query(sql, [queue, prefix])).rows;
+        client.on("notification", ({ channel, payload }) => {
+          if (channel === own) wake(queue);
+          else if (!payload) wake();
+          else if (payload.startsWith(prefix) && Buffer.byteLength(payload) <= 255) wake(payload); // Any role can notify.
+        });
+        await client.query(`LISTEN ${client.escapeIdentifier(own)}; LISTEN ${client.escapeIdentifier(tenants)}`);
+        wake(queue); // A job may have arrived while no connection was listening,
+        wake(); // also for a tenant.
         while (await pause(30_000, ended.signal)) await client.query("SELECT 1"); // Detects a dead connection.
       } finally {
         stop.removeEventListener("abort", end);
@@ -177,7 +186,7 @@ async function sqlite(path) {
         const [{ data_version }] = await read("PRAGMA data_version");
         if (data_version === seen) continue;
         seen = data_version;
-        if ((await read("SELECT 1 FROM alkstore_next_due WHERE queue = ? AND next_due <= unixepoch()", queue)).length) wake();
+        if ((await read("SELECT 1 FROM alkstore_next_due WHERE queue = ? AND next_due <= unixepoch()", queue)).length) wake(queue);
       }
     },
     isTransient,

@@ -15,13 +15,14 @@ const DEFAULTS = {
   concurrency: 1,
   timeoutMs: Infinity, // The time limit of each attempt.
   graceMs: 25_000, // How long a shutdown lets handlers run before it aborts `job.signal`.
-  pollMs: 1000, // How often to look for delayed jobs and tenants' jobs, which cause no wake-up.
+  pollMs: 1000, // How often to look for jobs that cause no wake-up: delayed jobs, and tenants' jobs on SQLite.
   sweepMs: 60_000,
   listen: true, // Turn this off behind a pooler in transaction or statement mode.
 };
 const CHECK_IN_MS = 10_000;
 const MAX_HEARTBEAT_MS = 10_000; // A heartbeat also detects that the job was cancelled.
 const ALONE_WAIT_MS = 10_000;
+const MAX_NOTIFIED = 1000; // While this many queues wait for a turn, only a poll adds tenants.
 
 /** Throw this to move the job to the dead-letter queue without further attempts. */
 export class Fail extends Error {}
@@ -57,6 +58,7 @@ class Worker {
   lastRequest = 0;
   stop = new AbortController();
   changed = new AbortController(); // Ends the claim loop's sleep.
+  pollNow = new AbortController(); // Ends the wait for the next poll.
   /** @type {Set<string>} The queues that may have a job, in the order of their turns. */
   turns = new Set();
   /** @type {Set<Lease>} */
@@ -78,16 +80,17 @@ class Worker {
     const shutDown = async () => {
       process.off("SIGTERM", shutDown).off("SIGINT", shutDown); // A second signal ends the process at once.
       this.stop.abort();
+      this.pollNow.abort();
       this.changed.abort();
       for (const lease of this.running) lease.interrupted.abort();
       if (await pause(this.options.graceMs, drained.signal)) for (const lease of this.running) lease.abort();
     };
     process.on("SIGTERM", shutDown).on("SIGINT", shutDown);
     const background = [
-      repeat("poll", this.options.pollMs, stop, () => this.poll()),
+      repeat("poll", 0, stop, () => this.poll()),
       repeat("sweep", this.options.sweepMs, stop, () => this.sweep()),
       repeat("check-in", CHECK_IN_MS, drained.signal, () => this.checkIn()),
-      this.options.listen && repeat("listen", 1000, stop, () => this.db.listen(this.queue, () => this.wake(this.queue), stop)),
+      this.options.listen && repeat("listen", 1000, stop, () => this.db.listen(this.queue, (queue) => this.notified(queue), stop)),
     ];
     try {
       while (!stop.aborted) {
@@ -114,8 +117,15 @@ class Worker {
 
   /** @param {string} queue Gets a turn after the others, unless it is already waiting for one. */
   wake(queue) {
+    if (queue === `${this.queue}/tenant=__alkstore_notices`) return; // Its jobs report dead jobs to the hooks of Python workers.
     this.turns.add(queue);
     if (!this.changed.signal.aborted) this.changed.abort();
+  }
+
+  /** @param {string} [queue] */
+  notified(queue) {
+    if (queue === undefined) this.pollNow.abort();
+    else if (queue === this.queue || this.turns.size < MAX_NOTIFIED) this.wake(queue);
   }
 
   async waitForChange(ms = 60_000) {
@@ -124,13 +134,16 @@ class Worker {
   }
 
   async poll() {
+    this.pollNow = new AbortController(); // Before the listing, so that a request during the listing is not lost.
     this.wake(this.queue);
     const startedAt = performance.now();
-    for (const queue of await this.db.activeTenants(this.queue)) {
-      // This tenant's jobs report dead jobs to the hooks of Python workers.
-      if (queue !== `${this.queue}/tenant=__alkstore_notices`) this.wake(queue);
+    try {
+      for (const queue of await this.db.activeTenants(this.queue)) this.wake(queue);
+    } catch (error) {
+      logFailure("poll", error);
     }
     await pause(Math.min(5 * (performance.now() - startedAt), 5000), this.stop.signal); // Thousands of tenants are listed less often.
+    await pause(this.options.pollMs, this.pollNow.signal);
   }
 
   /** @param {string} queue Gets its share of the free handlers. */

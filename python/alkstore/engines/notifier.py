@@ -8,6 +8,8 @@ missed: a job committed earlier is found by the claim, and a later one causes a 
 
 A message, unlike a wake-up, goes to every listener of its channel. Channels and queues share one
 namespace.
+
+The wake-ups of a queue's tenants share the channel of their prefix, and go to every worker.
 """
 
 from __future__ import annotations
@@ -19,6 +21,7 @@ from abc import ABC, abstractmethod
 from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
+from math import inf
 from typing import TypeVar
 
 from ..errors import StoreClosed
@@ -29,6 +32,8 @@ S = TypeVar("S", bound="Subscription")
 
 # A failure after this long is a new outage, so the backoff starts again from its shortest delay.
 _STABLE_AFTER_S = 10
+_MAX_TENANT_NAMES = 1000  # that a worker has not taken yet; a listing finds any others
+_BACKLOG_AFTER_S = 0.25
 
 
 class Subscription:
@@ -80,6 +85,46 @@ class Listener(Subscription):
         self.notify()
 
 
+class TenantWakeups:
+    """Collects the tenants that were notified, for all queues of one worker."""
+
+    def __init__(self, wakeup: Wakeup) -> None:
+        self.wakeup = wakeup
+        self.names: dict[str, None] = {}  # of the tenants' queues, as an ordered set
+        self.needs_listing = False  # any tenant may have a job; the worker resets this
+        self.busy_since = inf  # since when the worker has always had a queue to claim from
+
+    def add(self, name: str) -> None:
+        if len(self.names) >= _MAX_TENANT_NAMES:
+            self.request_listing()
+        elif name not in self.names:
+            self.names[name] = None
+            self.wakeup.notify()
+
+    def request_listing(self) -> None:
+        if not self.needs_listing:
+            self.needs_listing = True
+            self.wakeup.notify()
+
+    def take(self) -> list[str]:
+        """Remove and return the names. The notifier's thread may add more meanwhile."""
+        names = list(self.names.copy())
+        for name in names:
+            del self.names[name]
+        return names
+
+
+class TenantSubscription(Subscription):
+    """A subscription to all tenants of a queue. `queue` is their prefix. It needs no arming."""
+
+    def __init__(self, notifier: Notifier, prefix: str, tenants: TenantWakeups) -> None:
+        super().__init__(notifier, prefix, tenants.wakeup)
+        self.tenants = tenants
+
+    def report_claim(self, found_jobs: bool) -> None:
+        """Do nothing: the base queue's subscription says whether the worker is idle."""
+
+
 class Notifier(ABC):
     """Tracks the subscriptions of a store, and runs a thread while there are any.
 
@@ -95,6 +140,7 @@ class Notifier(ABC):
         self._closed = False
         self._subscriptions: set[Subscription] = set()
         self._all_listeners: set[Listener] = set()
+        self._by_prefix: dict[str, frozenset[TenantWakeups]] = {}
         self._counts: Counter[str] = Counter()  # of the subscriptions, by queue
         self._queue_names: frozenset[str] | None = None  # the cached result of _queues
         # The armed subscriptions of each subscribed queue, as an ordered set: the one armed longest
@@ -109,6 +155,11 @@ class Notifier(ABC):
     def subscribe(self, queue: str, wakeup: Wakeup) -> AbstractContextManager[Subscription]:
         return self._subscribed(Subscription(self, queue, wakeup))
 
+    def subscribe_tenants(
+        self, prefix: str, tenants: TenantWakeups
+    ) -> AbstractContextManager[Subscription]:
+        return self._subscribed(TenantSubscription(self, prefix, tenants))
+
     def listen(self, channel: str, wakeup: Wakeup) -> AbstractContextManager[Listener]:
         return self._subscribed(Listener(self, channel, wakeup))
 
@@ -121,7 +172,7 @@ class Notifier(ABC):
                 self._thread = thread
             self._add(subscription)
         self._subscriptions_changed()
-        self.report_claim(subscription, found_jobs=False)  # a new subscription starts idle
+        subscription.report_claim(found_jobs=False)  # a new subscription starts idle
         try:
             yield subscription
         finally:
@@ -137,6 +188,9 @@ class Notifier(ABC):
         self._subscriptions.add(subscription)
         if isinstance(subscription, Listener):
             self._all_listeners.add(subscription)
+        elif isinstance(subscription, TenantSubscription):
+            others = self._by_prefix.get(subscription.queue, frozenset())
+            self._by_prefix[subscription.queue] = others | {subscription.tenants}
         self._counts[subscription.queue] += 1
         if subscription.queue not in self._armed:
             self._armed[subscription.queue] = {}
@@ -145,11 +199,14 @@ class Notifier(ABC):
     def _remove(self, subscription: Subscription) -> None:
         self._subscriptions.discard(subscription)
         self._all_listeners.discard(subscription)
+        if isinstance(subscription, TenantSubscription):
+            self._by_prefix[subscription.queue] -= {subscription.tenants}
         self._idle.discard(subscription)
         self._armed[subscription.queue].pop(subscription, None)
         self._counts[subscription.queue] -= 1
         if not self._counts[subscription.queue]:
             del self._counts[subscription.queue], self._armed[subscription.queue]
+            self._by_prefix.pop(subscription.queue, None)
             self._queue_names = None
 
     def close(self) -> None:
@@ -181,8 +238,13 @@ class Notifier(ABC):
         self.wake(subscription.queue)
 
     def wake(self, queue: str) -> None:
-        """Wake and disarm the subscription to the queue that has been armed longest, if any."""
+        """Wake and disarm the subscription to the queue that has been armed longest, if any.
+
+        For a prefix, make its workers list the tenants.
+        """
         with self._lock:
+            for tenants in self._by_prefix.get(queue, ()):
+                tenants.request_listing()
             armed = self._armed.get(queue)
             if armed and (subscription := next(iter(armed), None)):
                 armed.pop(subscription, None)
@@ -191,8 +253,19 @@ class Notifier(ABC):
     def wake_all(self, queue: str) -> None:
         """Wake every armed subscription to the queue, because wake-ups may have been missed."""
         with self._lock:
+            self.wake(queue)  # a prefix has no armed subscriptions
             while self._armed.get(queue):
                 self.wake(queue)
+
+    def wake_tenant(self, prefix: str, queue: str) -> None:
+        """Pass the name of a tenant's queue to the workers of its prefix."""
+        for tenants in self._by_prefix.get(prefix, ()):
+            tenants.add(queue)
+
+    def has_backlog(self, prefix: str) -> bool:
+        """True if this is a prefix of tenants, and none of its workers has lacked work lately."""
+        since = max((each.busy_since for each in self._by_prefix.get(prefix, ())), default=inf)
+        return since < time.monotonic() - _BACKLOG_AFTER_S
 
     def deliver(self, channel: str, message: str) -> None:
         """Deliver a message to every listener of the channel."""

@@ -1,5 +1,6 @@
 -- Wake-up notifications: a NOTIFY with an empty payload, sent at commit, that tells consumers to look for work. wake_channel
 -- requests them for a queue, mute withdraws the request, and the calls that make work available send them through _wake.
+-- A worker cannot listen to every tenant, so the name of a tenant's queue is also sent to the channel of `<queue>/tenant=`.
 --
 -- PostgreSQL serializes all commits that send a notification, across the whole server. To avoid that cost when no consumer is
 -- listening, each listener holds a shared advisory lock, and _wake sends nothing if the lock is free.
@@ -46,6 +47,9 @@ session has requested them.
 
 The channel is the queue name, or a prefix and a hash if the name is longer than 63 bytes. A notification only means
 that a claim may find a job, so keep polling at a long interval as well.
+
+For all tenants of a queue, pass `<queue>/tenant=`. The payload is then the name of a tenant''s queue, or empty if the
+worker should call `active_tenants`.
 
 Example:
   SELECT alkstore.wake_channel(''emails'');';
@@ -100,14 +104,19 @@ Errors: AK003 invalid_option.
 Example:
   SELECT alkstore.set_notify_default(''always'');';
 
+-- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped once the queue is 90 percent full.
+CREATE OR REPLACE FUNCTION alkstore._may_notify() RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$
+  SELECT lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
+    AND pg_notification_queue_usage() < 0.9
+$$;
+
 CREATE OR REPLACE FUNCTION alkstore._notify(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped once the queue is 90 percent full.
-  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
-    AND pg_notification_queue_usage() < 0.9
-  THEN
+  IF alkstore._may_notify() THEN
     PERFORM pg_notify(alkstore._channel(queue), '');
   END IF;
   RETURN queue;
@@ -129,21 +138,58 @@ BEGIN
   RETURN queue;
 END $$;
 
+-- True if a session may have requested the queue's notifications, and otherwise false or NULL. The lock is taken and released
+-- within one expression, so that a cancellation cannot leave it held.
+CREATE OR REPLACE FUNCTION alkstore._wake_requested(queue text) RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$
+  SELECT current_setting('alkstore._listens', true) = 'on'
+    OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
+$$;
+
+-- _wake for a tenant's queue, or for the prefix itself. After 100 names, a transaction sends the empty payload, which stands for all
+-- tenants: one listing costs a worker less than thousands of names. PostgreSQL drops a transaction's duplicates.
+CREATE OR REPLACE FUNCTION alkstore._wake_tenant(queue text) RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  prefix text := split_part(queue COLLATE "C", '/tenant=', 1) || '/tenant=';
+  is_always boolean;
+  sent text;  -- one character for each name
+BEGIN
+  IF current_setting('alkstore.notify', true) <> '' THEN
+    is_always := lower(current_setting('alkstore.notify')) = 'always';
+  ELSIF pg_relation_size('alkstore._setting'::regclass, 'main') > 0 THEN
+    PERFORM FROM alkstore._setting s WHERE s.name = 'notify_always';
+    is_always := FOUND;
+  END IF;
+  IF is_always OR alkstore._wake_requested(queue) THEN
+    queue := alkstore._notify(queue);
+  END IF;
+  IF is_always OR alkstore._wake_requested(prefix) THEN
+    sent := coalesce(current_setting('alkstore._tenant_wakes', true), '');
+    IF length(sent) >= 100 THEN
+      prefix := alkstore._notify(prefix);
+    ELSIF queue <> prefix AND alkstore._may_notify() THEN
+      PERFORM pg_notify(alkstore._channel(prefix), queue), set_config('alkstore._tenant_wakes', sent || '.', true);
+    END IF;
+  END IF;
+  RETURN queue;
+END $$;
+
 -- Notifies the queue's channel if a session is listening. Returns the queue name, so that callers can use an assignment instead
 -- of the slower PERFORM (see core/names.sql).
 --
 -- Call it after writing the row, when the transaction has an ID. A consumer that starts listening watches the transactions that
 -- are in progress, because they may have found the lock free.
 --
--- The lock is taken and released within one expression, so that a cancellation cannot leave it held. _setting is usually empty,
--- and checking its size is much cheaper than querying it.
+-- _setting is usually empty, and checking its size is much cheaper than querying it.
 CREATE OR REPLACE FUNCTION alkstore._wake(queue text) RETURNS text
 LANGUAGE sql VOLATILE
 AS $$
   SELECT CASE
-    WHEN current_setting('alkstore._listens', true) = 'on'
-      OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
-    THEN alkstore._notify(queue)
+    WHEN queue COLLATE "C" LIKE '%/tenant=%' THEN alkstore._wake_tenant(queue)
+    WHEN alkstore._wake_requested(queue) THEN alkstore._notify(queue)
     WHEN current_setting('alkstore.notify', true) IS NOT NULL OR pg_relation_size('alkstore._setting'::regclass, 'main') > 0
     THEN alkstore._notify_if_always(queue)
     ELSE queue

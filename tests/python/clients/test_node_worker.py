@@ -253,6 +253,28 @@ def test_wake_ups_start_jobs_without_polling(webhooks, receiver, start, select):
 
 
 @on_postgres
+def test_wake_ups_start_the_jobs_of_tenants(store, webhooks, receiver, start):
+    other = store.queue("other").enqueue(1)
+    notices = store.queue("webhooks/tenant=__alkstore_notices")
+    worker = start(pollMs=NEVER_MS)
+    for tenant in "abc":
+        job_id = webhooks.tenant(tenant).enqueue(1)
+        receiver.next().answer(200)
+    until(lambda: is_gone(webhooks.tenant("c"), job_id))
+    notice = notices.enqueue(1)
+    for payload in ("other", "webhooks/tenant=" + "x" * 240):
+        execute(store, f"NOTIFY \"webhooks/tenant=\", '{payload}'")
+    webhooks.pause()
+    execute(
+        store, "SET LOCAL alkstore.notify = off; SELECT alkstore.enqueue('webhooks/tenant=d', '1')"
+    )
+    webhooks.resume()  # names no tenant, so the worker must list them
+    receiver.next().answer(200)
+    assert shut_down(worker) == ""
+    assert store.queue("other").get_job(other).attempts == notices.get_job(notice).attempts == 0
+
+
+@on_postgres
 def test_the_worker_reconnects_and_listens_again(store, webhooks, receiver, start):
     sessions = """FROM pg_stat_activity
         WHERE datname = current_database() AND usename LIKE 'alkstore worker%'"""

@@ -10,6 +10,9 @@ whenever one of them ends.
 Second, PostgreSQL serializes all commits that notify, across the whole server. When such commits
 queue up, the notifier mutes its busy queues, which withdraws the request, and wakes their consumers
 on a timer.
+
+A busy prefix of tenants is also muted while its workers have a backlog. With limits or serial keys,
+each of their own acks would notify, and their regular listings find the other tenants.
 """
 
 from __future__ import annotations
@@ -24,6 +27,7 @@ from time import monotonic
 from psycopg.errors import LockNotAvailable
 from psycopg.sql import SQL, Identifier
 
+from ...calls.reserved import TENANT_MARK
 from ..notifier import Notifier
 from ..retries import LogThrottle
 from . import connections as pg
@@ -136,6 +140,9 @@ class _Channels:
             self._wanted, self._muted = wanted, set(wanted - self._requested)
         quiet = []
         for queue in self._muted:
+            if queue in self._channels and self._notifier.has_backlog(queue):
+                self._notified_at.pop(queue, None)  # unmute it as soon as the backlog ends
+                continue
             if now < self._notified_at.get(queue, -inf) + _UNMUTE_AFTER_S:
                 self._notifier.wake(queue)
             else:
@@ -217,24 +224,30 @@ class _Channels:
     def _dispatch(self, now: float) -> set[str]:
         """Dispatch the pending notifications, and return the queues that are busy.
 
-        A notification with a payload is a message. One without is a wake-up.
+        A notification with a payload is a message, unless it names a tenant of the channel.
         """
         busy = set()
         for notification in self._connection.notifies(timeout=0):
             queue = self._queues.get(notification.channel)
-            if queue and notification.payload:
-                self._notifier.deliver(queue, notification.payload)
+            payload = notification.payload
+            if queue and payload and not _is_tenant_of(queue, payload):
+                self._notifier.deliver(queue, payload)
             elif queue:
                 if now < self._notified_at.get(queue, -inf) + _POLL_INTERVAL_S:
                     busy.add(queue)
                 self._notified_at[queue] = now
-                self._notifier.wake(queue)
+                if payload:
+                    self._notifier.wake_tenant(queue, payload)
+                else:
+                    self._notifier.wake(queue)
         return busy
 
     def _poll(self, busy: set[str]) -> None:
         """Mute busy queues under contention, and wake consumers if an older transaction ended."""
         if busy and self._connection.execute(_IS_NOTIFY_CONTENDED).fetchone() == (True,):
             self._mute(busy)
+        else:
+            self._mute(set(filter(self._notifier.has_backlog, busy)))
         if self._older_xids:
             still_open = self._older_xids & self._in_progress_xids()
             if still_open != self._older_xids:
@@ -249,3 +262,9 @@ class _Channels:
         """Call a function for each queue in one statement, and return the results by queue."""
         sql = f"SELECT q, {self._prefix}{function}(q)::text FROM pg_catalog.unnest(%s::text[]) q"
         return dict(self._connection.execute(sql.encode(), (queues,)).fetchall())
+
+
+def _is_tenant_of(prefix: str, payload: str) -> bool:
+    """Check a payload, because any role can notify, and an invalid name would fail a claim."""
+    has_prefix = prefix.endswith(TENANT_MARK) and payload.startswith(prefix)
+    return has_prefix and payload != prefix and len(payload.encode()) <= 255

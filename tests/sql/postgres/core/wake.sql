@@ -1,6 +1,6 @@
 -- wake_channel and mute. What is delivered, and when, needs two sessions: tests/python/sql/postgres/test_notifications.py
 BEGIN;
-SELECT plan(13);
+SELECT plan(16);
 
 SELECT is(alkstore.wake_channel(queue => 'emails'), 'emails', '[wake] the channel is the name of the queue');
 SELECT is(alkstore.wake_channel('A/b "c"; --%'), 'A/b "c"; --%', '[wake] the channel keeps the special characters of the queue name');
@@ -38,6 +38,18 @@ SELECT alkstore.set_notify_default(NULL), alkstore.enqueue('q', '9');
 SET LOCAL alkstore.notify = always;
 SELECT alkstore.enqueue('q', '10');
 SELECT is(alkstore.notify_default(), 'on', '[wake] set_notify_default with NULL restores "on"');
+
+-- The setting has one character for each name that was sent. See tests/python/sql/postgres/test_tenant_notifications.py.
+SET LOCAL alkstore.notify = on;
+SELECT set_config('alkstore._tenant_wakes', '', true), alkstore.enqueue('q/tenant=a', '1');
+SET LOCAL alkstore.notify = '';
+SELECT alkstore.enqueue('q/tenant=a', '1');
+SELECT is(length(current_setting('alkstore._tenant_wakes')), 0, '[tenant-wake] no name is sent without a request');
+SELECT alkstore.set_notify_default('always'), alkstore.enqueue('q/tenant=a', '1');
+SELECT is(length(current_setting('alkstore._tenant_wakes')), 1, '[tenant-wake] "always" sends the name without a request');
+SELECT alkstore.set_notify_default('on'), alkstore.wake_channel('q/tenant=');
+SELECT count(alkstore.enqueue('q/tenant=' || n, '1')) FROM generate_series(1, 150) n;
+SELECT is(length(current_setting('alkstore._tenant_wakes')), 100, '[tenant-wake] a transaction sends at most 100 names');
 
 SELECT * FROM finish();
 ROLLBACK;
