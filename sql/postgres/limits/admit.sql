@@ -61,9 +61,11 @@ CREATE OR REPLACE FUNCTION alkstore._has_due_entry(queue text, moment timestampt
 LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
-  RETURN (SELECT j.id FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready
-      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NOT NULL
-    OR EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
+  PERFORM FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1;
+  IF FOUND THEN
+    RETURN true;
+  END IF;
+  RETURN EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
 END $$;
 
 -- Takes back the slots of lapsed claims. `jobs` is how many the row `l` and the capacity allow at `moment`, and may be negative.
@@ -73,13 +75,15 @@ CREATE OR REPLACE FUNCTION alkstore._allowance(
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  has_lapsed boolean;
   tick bigint;
 BEGIN
   IF l.concurrency IS NOT NULL THEN
-    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
-    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
-    IF has_lapsed THEN
+    -- A negated ID marks a lapsed claim. That is cheaper than a query with two aggregates.
+    held := ARRAY(
+      SELECT CASE WHEN j.claim_expires_at < moment THEN -j.id ELSE j.id END
+      FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE);
+    IF 0 > ANY (held) THEN
+      held := ARRAY(SELECT abs(h.id) FROM unnest(held) h (id));
       -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
       -- slot. Otherwise slot = false makes the heartbeat fail.
       WITH freed AS (
@@ -91,9 +95,12 @@ BEGIN
       SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
     END IF;
   END IF;
-  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
-  tick := date_part('epoch', moment)::bigint * l.rate;
-  jobs := least(capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  jobs := least(capacity, l.concurrency - cardinality(held));
+  IF l.rate IS NOT NULL THEN
+    -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+    tick := date_part('epoch', moment)::bigint * l.rate;
+    jobs := least(jobs, (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  END IF;
 END $$;
 
 -- Lowers `wanted` to what the limits allow at `moment`, which is read after the wait. `held` lists the jobs that hold a slot, and
@@ -184,8 +191,16 @@ RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  epoch_s bigint := date_part('epoch', moment)::bigint;
+  epoch_s bigint;
 BEGIN
+  IF held IS NOT NULL THEN  -- without a rate, a much cheaper statement is enough
+    UPDATE alkstore._queue_limit l SET held = _record_admitted.held || picked
+    WHERE l.ctid = limit_row AND l.queue IS NOT DISTINCT FROM _record_admitted.queue AND l.rate IS NULL AND l.concurrency IS NOT NULL;
+    IF FOUND THEN
+      RETURN;
+    END IF;
+  END IF;
+  epoch_s := date_part('epoch', moment)::bigint;
   UPDATE alkstore._queue_limit l SET
     next_tick = CASE WHEN l.rate IS NULL THEN 0 ELSE greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked) END,
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second

@@ -83,6 +83,8 @@ DECLARE
   asked bigint := wanted;
   shared alkstore._queue_limit%ROWTYPE;
   own alkstore._queue_limit%ROWTYPE;
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  is_current boolean;
   free record;
 BEGIN
   -- These checks are shortcuts, as in _admit. They keep a claim that can take nothing from holding up all other tenants.
@@ -108,11 +110,27 @@ BEGIN
     RETURN;
   END IF;
 
-  IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
-    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+  -- A tenant's row is usually up to date. Then _admit would only repeat the checks above before it calls _allowance.
+  IF queue <> base AND limit_row IS NOT NULL AND pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN
+    SELECT * INTO own FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = base || '/tenant=';
+    is_current := own.queue = queue AND NOT alkstore._is_outdated(own, of_prefix);
   END IF;
-  SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-  FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  IF is_current THEN
+    moment := alkstore._now();
+    free := alkstore._allowance(own, capacity, moment);
+    held := free.held;
+    wanted := least(asked, free.jobs);
+    IF wanted < asked THEN
+      reason := CASE wanted WHEN capacity THEN 'capacity' ELSE 'limit' END;
+    END IF;
+  ELSE
+    IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
+      limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+    END IF;
+    SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+    FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  END IF;
   SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
   IF shared.queue IS DISTINCT FROM name THEN
     shared_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = name);
