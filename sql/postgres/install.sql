@@ -157,6 +157,7 @@ SET LOCAL client_min_messages = warning;
 
 -- Erasure
 \ir history/purge_history.sql
+\ir history/ack_with_results.sql
 \ir tenants/erase_tenant.sql
 
 -- On Citus, new job tables must be moved before the views read them.

@@ -141,6 +141,7 @@ SAVEPOINT alkstore_install;
 
 -- Erasure
 .read sql/sqlite/history/purge_history.sql
+.read sql/sqlite/history/ack_with_results.sql
 .read sql/sqlite/tenants/erase_tenant.sql
 
 -- Monitoring views

@@ -113,6 +113,10 @@ POSTGRES_ONLY_TITLES = {
         "[batch-size] PostgreSQL: a failing schedule does not use up n",
         "[batch-size] PostgreSQL: a firing stops when half of the statement_timeout has passed",
     },
+    "SQLite takes a row for each result, and its IDs do not repeat": {
+        "[ack-with-results] the arrays must match",
+        "[ack-with-results] the result replaces the record of an earlier job with the same ID",
+    },
     "SQLite reports stopped_by in a view": {
         "[claim-capacity] PostgreSQL: the last row has only queue and stopped_by",
     },

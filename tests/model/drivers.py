@@ -195,6 +195,10 @@ class Postgres(Driver, streams.Postgres):
         return [result for _, _, result in rows]
 
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
+        if call == "ack_with_results":
+            arrays = "%s::bigint[], %s::bigint[], %s::text[], %s::text[]"
+            sql = f"SELECT result FROM alkstore.ack_with_results(%s, {arrays})"
+            return self.run(sql, queue, *([v] for v in (id, attempt, *more))) == [("accepted",)]
         marks = "".join(", %s::text" if isinstance(value, str) else ", %s" for value in more)
         sql = f"SELECT alkstore.{call}(%s::text, %s::bigint, %s::bigint{marks})"
         return bool(self.run(sql, queue, id, attempt, *more)[0][0])
@@ -462,6 +466,7 @@ class Sqlite(Driver, streams.Sqlite):
     def settle(self, call: str, queue: str, id: int, attempt: int | None, *more: Any) -> bool:
         columns = {"retry": ", error, delay_s", "fail": ", error", "heartbeat": ", extend_s"}
         columns |= {"set_progress": ", progress", "set_result": ", result, error"}
+        columns["ack_with_results"] = columns["set_result"]
         columns["release"] = ", delay_s" if more else ""
         sql = (
             f"INSERT INTO alkstore_{call}(queue, job_id, attempt{columns.get(call, '')}) "

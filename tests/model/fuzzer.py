@@ -75,6 +75,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "attempts": ("ARRAY[1, 1, 1]", "NULL", "ARRAY[1, NULL]"),
     "outcome": ("'ack'", "'retry'", "'fail'", "'release'", "'decline'", "'heartbeat'"),
     "outcomes": ("ARRAY['retry', 'release', NULL]", "ARRAY['fail', 'heartbeat']", "NULL"),
+    "results": ("ARRAY['1', '[2]', NULL]", "ARRAY['null', NULL]", "NULL"),
     "errors": ("ARRAY['boom', NULL, NULL]", "ARRAY['', NULL]", "NULL"),
     "delays_s": ("ARRAY[0, 2147483647, NULL]", "ARRAY[NULL, NULL]::bigint[]", "NULL"),
     "capacity": ("0", "1", "2147483647"),
@@ -217,6 +218,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "enqueue_batch": ("queue", "payloads", *OPTIONS[:-2], "serial_key"),
         "ack_batch": ("queue", "job_ids", "attempts"),
         "add_children": ("queue", "job_id", "child_queue", "child_ids"),
+        "ack_with_results": ("queue", "job_ids", "attempts", "results", "errors"),
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
         "get_history": ("queue", "job_id"),
@@ -245,6 +247,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM, "outbox"),
         "ack_batch": ("queue", "job_id", "attempt"),
         "add_children": ("queue", "job_id", "child_queue", "child_id"),
+        "ack_with_results": ("queue", "job_id", "attempt", "result", "error"),
         "settle_batch": ("queue", "job_id", "attempt", "outcome", "error", "delay_s"),
         "cancel": ("queue", "job_id", "outbox"),
         "sweep_expired": ("queue", "outbox"),
@@ -395,7 +398,7 @@ class PostgresFuzzer(Fuzzer):
         try:
             rows = connection.execute(statement.encode()).fetchall()
             had_effect = any(any(row) for row in rows) and not re.search(READ_ONLY_CALLS, statement)
-            if "alkstore.settle_batch(" in statement:
+            if re.search(r"alkstore\.(settle_batch|ack_with_results)\(", statement):
                 had_effect = any(result == "accepted" for _, _, result in rows)
             if re.search(rf"alkstore\.({STEPPED_CALLS})\(", statement):
                 had_effect = rows != [(0, True)]

@@ -702,6 +702,11 @@ class Model(Streams):
                     self.status_records[status._replace(result_error=error)] = until
         return job is not None
 
+    def ack_with_results(
+        self, queue: str, id: int, attempt: int, result: str | None, error: str | None
+    ) -> bool:
+        return self.set_result(queue, id, attempt, result, error) and self.ack(queue, id, attempt)
+
     def record_status(self, job: Job, outcome: str) -> None:
         if (keep_s := self.keep_s(job.queue)) and (job.has_reported or not self.held(*job.claim)):
             status = Status.of_ending(job, outcome, self.now)

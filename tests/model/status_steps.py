@@ -33,6 +33,11 @@ class StatusSteps(ClaimSteps):
         self.claim(rng)
         for handle in self.valid_claims():
             has_result = self.model.keep_s(handle[0]) and rng.random() < 0.7
+            if has_result and handle[1] % 3 == 0:
+                values = rng.choice(VALUES), rng.choice((None, "too large"))
+                self.report("ack_with_results", handle, *values)
+                self.report("ack_with_results", handle, None, "repeated")
+                continue
             (self.set_result if has_result else self.set_progress)(rng, handle)
             if rng.random() < 0.5:
                 rng.choice((self.ack, self.release))(rng, handle)

@@ -43,7 +43,7 @@ Settlements: TypeAlias = Mapping[str, Sequence[Settlement]]  # by queue
 
 
 class Result(NamedTuple):
-    """The arguments of the `set_result` call that precedes an ack."""
+    """The values that `ack_with_results` stores for one job."""
 
     text: str | None
     error: str | None = None

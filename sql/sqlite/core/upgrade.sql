@@ -176,6 +176,7 @@ DROP VIEW IF EXISTS main.__alkstore_trim_stream;
 DROP VIEW IF EXISTS main.__alkstore_walk_batch;
 DROP VIEW IF EXISTS main.alkstore_ack;
 DROP VIEW IF EXISTS main.alkstore_ack_batch;
+DROP VIEW IF EXISTS main.alkstore_ack_with_results;
 DROP VIEW IF EXISTS main.alkstore_acquire_lock;
 DROP VIEW IF EXISTS main.alkstore_active_tenants;
 DROP VIEW IF EXISTS main.alkstore_activity;

@@ -134,6 +134,10 @@ def make_every_call(connection: psycopg.Connection, schema: str = "alkstore") ->
     (status,) = call("get_status", queue, notice[0])
     assert (status[2], *status[9:11]) == ("succeeded", 50, {"b": 1})
     assert call("get_child_results", queue, notice[0]) == []
+    call("enqueue", queue, payload)
+    acked, _ = call.claim(queue)
+    assert call("ack_with_results", queue, [acked], [1], ["7"]) == [(acked, 1, "accepted")]
+    assert call("get_status", queue, acked)[0][10] == 7
     assert call("set_history", queue) is True
     assert call("set_dead_notice", queue) is True
     parent, child = (call("enqueue", queue, payload) for _ in range(2))

@@ -112,6 +112,7 @@ CALLS = [
     ("claim('p', 'w')", []),
     ("set_progress('p', 12, 1, '1')", []),
     ("set_result('p', 12, 1, '1')", []),
+    ("ack_with_results('p', '{}', '{}', '{}')", []),
     ("get_status('p', 12)", []),
     ("get_child_results('p', 12)", []),
     ("fail('p', 12, 1)", ["q"]),  # the notice

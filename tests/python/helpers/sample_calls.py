@@ -82,6 +82,11 @@ _SAMPLES = [
         roles="worker",
     ),
     Sample(
+        "ack_with_results('q', '{}', '{}', '{}')",
+        "ack_with_results('q', '{4, 7}', '{1, 1}', '{0, 0}') WHERE alkstore.set_history('q', 61)",
+        roles="worker",
+    ),
+    Sample(
         "claim_with_capacity('q', 'holder', 100, 0)",
         "claim_with_capacity('q', 'holder', 100, 1, true, 'holder', 1)",
         roles="worker",
@@ -248,8 +253,8 @@ GAINED_BY_HAND = {
         "queue_settings",
         "shared_limits",
     },
-    "FUNCTION alkstore.ack": {"settle_batch", "set_result"},
-    "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result"},
+    "FUNCTION alkstore.ack": {"settle_batch", "set_result", "ack_with_results"},
+    "FUNCTION alkstore.ack_batch": {"settle_batch", "set_result", "ack_with_results"},
     "FUNCTION alkstore.cancel": {"cancel_batch"},
     "FUNCTION alkstore.set_limit": {"set_shared_limit"},
     "FUNCTION alkstore.check_in": {"check_in_tasks"},

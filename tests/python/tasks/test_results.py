@@ -350,7 +350,7 @@ def test_pickled_batch_counts_name_the_module_that_older_releases_have(app):
     assert b"alkstore.job" in pickle.dumps(app.store.queue("q").get_progress(1))
 
 
-@pytest.mark.parametrize("function", ["set_result", "get_parent"])
+@pytest.mark.parametrize("function", ["set_result", "ack_with_results", "get_parent"])
 def test_a_missing_grant_costs_only_the_result(roles, function):
     roles.owner.execute("SELECT alkstore.set_history('default', 600)")
 

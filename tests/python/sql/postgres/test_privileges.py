@@ -99,6 +99,7 @@ WORK = """
     SELECT * FROM alkstore.limits; SELECT * FROM alkstore.limit_usage;
     SELECT alkstore.set_limit('q', 8, 2000), alkstore.release('q', 0, 1, 60);
     SELECT alkstore.set_progress('q', 5, 1, '1'), alkstore.set_result('q', 5, 1, '2');
+    SELECT * FROM alkstore.ack_with_results('q', '{5}', '{2}', '{2}');
     SELECT alkstore.heartbeat('q', 1, 1, 60), alkstore.release('q', 2, 1), alkstore.retry('q', 3, 1, 'e'),
         alkstore.fail('q', 4, 1, 'e'), alkstore.ack('q', 5, 1), alkstore.ack_batch('q', '{1}', '{1}'),
         alkstore.cancel('q', 6);

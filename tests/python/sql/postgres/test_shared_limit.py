@@ -117,6 +117,7 @@ def test_every_call_that_frees_a_slot_notifies_the_base_queue(
     for call, arguments in [
         *((call, "{0}, {1}") for call in ("ack", "fail", "retry", "release")),
         *((call, "ARRAY[{0}], ARRAY[{1}]") for call in ("ack_batch", "settle_batch")),
+        ("ack_with_results", "ARRAY[{0}], ARRAY[{1}], ARRAY[alkstore.set_history('q', 60)::text]"),
         ("settle_batch", "ARRAY[{0}, 0, 0], ARRAY[{1}, 1, 1], ARRAY['retry', 'retry', 'retry']"),
         ("cancel", "{0}"),
     ]:

@@ -53,6 +53,17 @@ def test_calls_cost_the_same_with_10_and_with_30000_records(session: Session) ->
         assert {call: (few[call], n) for call, n in many.items() if n > 2 * few[call] + 10} == {}
 
 
+def test_an_ack_with_a_result_reads_fewer_pages_than_two_calls(session: Session) -> None:
+    session.run("""
+        SELECT alkstore.set_history('q', 600);
+        SELECT alkstore.enqueue('q', n) FROM generate_series(1, 20) n;
+        SELECT alkstore.claim('q', 'w', 20)""")
+    one = "SELECT alkstore.ack_with_results('q', ARRAY[{}], ARRAY[1], ARRAY['7'])"
+    two = "SELECT alkstore.set_result('q', {0}, 1, '7'), alkstore.ack('q', {0}, 1)"
+    together = min(session.pages(one.format(n)) for n in range(1, 11))
+    assert together < 0.6 * min(session.pages(two.format(n)) for n in range(11, 21))
+
+
 def test_a_purge_reads_only_its_window_of_records(session: Session) -> None:
     session.run(RECORDS.format(1, 30_000))
     assert session.costs("SELECT alkstore.purge_history('q', 0, 1)", 2)[-1] < 100

@@ -1,0 +1,24 @@
+-- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the effect of
+-- `alkstore_set_result` and `alkstore_ack`. The queue must record history.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `result`, `error`: the same as in `alkstore_set_result`.
+--
+-- With `RETURNING`, the statement returns a row for each job that was acked. The other claims are no longer valid.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_ack_with_results(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
+
+-- Changes: the tables that set_result and ack change.
+CREATE VIEW IF NOT EXISTS alkstore_ack_with_results AS SELECT * FROM alkstore_set_result;
+
+-- The claim is checked here too, because RAISE(IGNORE) in a nested call would not remove the row from RETURNING.
+CREATE TRIGGER IF NOT EXISTS __alkstore_ack_with_results_call INSTEAD OF INSERT ON alkstore_ack_with_results
+BEGIN
+  INSERT INTO alkstore_set_result VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO alkstore_ack VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+END;
