@@ -60,6 +60,10 @@ CASES = {
     "end_claims": ([JOBS, CLAIM], "end_claims('q', 'w')"),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
+    "ack_with_results": (
+        [HISTORY, JOBS, CLAIM],
+        "job_id FROM ack_with_results('q', '{101}', '{1}', '{7}') WHERE result = 'accepted'",
+    ),
     "retry": ([JOBS, CLAIM], "retry('q', 101, 1)"),
     "fail": ([HISTORY, SERIAL, CLAIM], FAIL),
     "release": ([JOBS, CLAIM], "release('q', 101, 1, 60)"),
