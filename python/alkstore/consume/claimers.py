@@ -14,12 +14,12 @@ from operator import attrgetter
 from typing import Any, NamedTuple
 
 from ..calls import FETCH_BYTES, Claim, Round, Rows, run_script
-from ..calls.arguments import may_have_tenants, split_tenant
+from ..calls.arguments import may_have_tenants, split_tenant, tenant_prefix
 from ..calls.postgres import has_work
 from ..calls.reserved import NOTICE_TENANT
 from ..calls.rows import JOB_ID, LIMITED, PAYLOAD, QUEUE
 from ..engines.interface import BaseStore, Session
-from ..engines.notifier import Subscription
+from ..engines.notifier import Subscription, TenantWakeups
 from ..engines.retries import Backoff, is_permanent
 from ..errors import Unavailable
 from ..wakeup import Wakeup
@@ -33,9 +33,10 @@ _MAX_UNPOLLED = 4
 _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
 _MAX_PROBE_WAIT_S = 60.0  # after a shard has timed out
 
-# Tenants' queues send no wake-up notifications, so they are listed at this interval. A slow
+# Tenants' jobs can become ready without a notification, so they are listed at this interval. A slow
 # listing is repeated less often.
 _FIND_TENANTS_S = 1.0
+_MIN_LISTING_GAP_S = 0.1  # before a listing that a notification has requested
 # Until it has seen a tenant, an idle worker on PostgreSQL replaces its listings and polls with one
 # check, at twice that interval. It stops doing so for this long if the check fails or finds work.
 _IDLE_AFTER_S = 10.0
@@ -114,6 +115,7 @@ class Claimers:
         self._skipped = skipped
         self._tenants: set[Claimer] = set()
         self._find_tenants_at = 0.0 if self._bases else inf
+        self._notified, self._may_list_at = TenantWakeups(wakeup), 0.0
         self._found_no_tenants = not self._bases
         may_idle = poll_s > _FIND_TENANTS_S and not store._calls.SINGLE_WRITER
         self._idle_at = time.monotonic() + _IDLE_AFTER_S if may_idle else inf
@@ -140,6 +142,9 @@ class Claimers:
                 relay = _Relay(partial(self._on_wake, claimer))
                 subscription = self._engine.notifier.subscribe(claimer.queue, relay)
                 claimer.subscription = stack.enter_context(subscription)
+            bases = [] if self._store._calls.SINGLE_WRITER else self._bases
+            for prefix in map(tenant_prefix, bases):
+                stack.enter_context(self._engine.notifier.subscribe_tenants(prefix, self._notified))
             yield self
 
     def recheck(self, queue: str) -> None:
@@ -165,8 +170,11 @@ class Claimers:
     def find_tenants(self, session: Session) -> None:
         """If it is time, make the tenants that have jobs due, and forget those that are idle."""
         started_at = time.monotonic()
+        if self._notified.needs_listing:
+            self._find_tenants_at = min(self._find_tenants_at, self._may_list_at)
         if started_at < self._find_tenants_at:
             return
+        self._notified.needs_listing = False
         try:
             if is_idle := started_at >= self._idle_at and self.found_all_empty():
                 self._idle_at = started_at + _IDLE_AFTER_S
@@ -176,7 +184,7 @@ class Claimers:
             if is_permanent(error):
                 raise
             wait_s = max(_FIND_TENANTS_S, self._listing_backoff.next_s())
-            self._find_tenants_at = time.monotonic() + wait_s
+            self._find_tenants_at = self._may_list_at = time.monotonic() + wait_s
             self._engine.log_throttled(
                 "looking for tenants failed: %s; trying again in %.1f s", error, wait_s
             )
@@ -185,6 +193,7 @@ class Claimers:
         self._found_no_tenants = not queues
         self._record_listing([self._claimer(queue) for queue in queues], time.monotonic())
         wait_s = (time.monotonic() - started_at) / _MAX_LISTING_SHARE
+        self._may_list_at = started_at + max(_MIN_LISTING_GAP_S, wait_s)
         if is_idle:
             self._idle_at, self._poll_at = 0.0, started_at + self._poll_s
             wait_s = max(wait_s, 2 * _FIND_TENANTS_S)
@@ -242,6 +251,9 @@ class Claimers:
         for claimer in candidates:
             claimer.group.hold(0.0)  # a shared slot may be free
             claimer.expects_jobs |= claimer.is_tenant
+        if self._notified.names:
+            names = self._notified.take()
+            candidates += [self._claimer(queue) for queue in names if queue not in self._skipped]
         if now >= self._poll_at:
             self._poll_at = now + self._poll_s
             candidates += self._named
@@ -250,7 +262,9 @@ class Claimers:
             candidates += [self.by_queue[queue] for _, queue in expired]
         for claimer in candidates:
             self._make_due(claimer, now)
-        return self.rotation.upcoming(now, paused)
+        upcoming = self.rotation.upcoming(now, paused)
+        self._notified.busy_since = min(self._notified.busy_since, now) if upcoming else inf
+        return upcoming
 
     def _make_due(self, claimer: Claimer, now: float) -> None:
         if claimer.backoff_until <= now and claimer.queue not in self._unanswered:

@@ -42,7 +42,7 @@ class Claimer:
         self.queue = queue
         self.activity = activity
         self.group = group
-        self.is_tenant = is_tenant  # a listing found it, so it gets no wake-up notifications
+        self.is_tenant = is_tenant  # found at run time, so it has no subscription of its own
         self.turn = next(_TURNS)  # its place in the group, which it keeps while it is not due
         self.is_due = False
         self.timer_at = inf  # when a job will be due, or a backoff ends

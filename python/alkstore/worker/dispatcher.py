@@ -257,7 +257,7 @@ class Dispatcher:
         starts_batch = self._in_flight.finish(claimed, outcome)
         self._start_jobs()
         # The outcome may free a slot, and can go with that claim. It may also unblock the next job
-        # of a key, whose notification would take a round trip, and is not sent for a tenant.
+        # of a key, whose notification would take a round trip, and may be muted.
         if (job := claimed.job).limited or job.serial_key is not None:
             self._claimers.recheck(job.queue)
         if starts_batch or self._in_flight.needs_refill() or self._in_flight.unfetched:

@@ -39,6 +39,7 @@ BEGIN
     RETURN false;
   END IF;
   PERFORM alkstore._wake(resume.queue);
+  PERFORM alkstore._wake(resume.queue || '/tenant=') WHERE strpos(resume.queue, '/tenant=') = 0;  -- its tenants were paused too
   RETURN true;
 END $$;
 COMMENT ON FUNCTION alkstore.resume(text) IS
