@@ -11,6 +11,9 @@
 -- Approach: such jobs are dropped from the picked set. Jobs behind the head of a serial_key are also blocked, which removes them
 --   from the ready index so that later claims do not meet them again.
 -- Bound: a claim has a budget of 10,000. Blocking a job costs 1 and each key or parent costs 20, so that is about 10,000 jobs or 500 keys.
+--
+-- Lookups by ID test a key with num_nulls. IS NOT NULL would match a partial index of _keyed_job, and if the table was analyzed
+-- while it was empty, the planner would scan that whole index instead of using the primary key.
 
 -- Marks jobs with keys as started, which also frees their unique_key. Returns the IDs of the jobs that could not start.
 --
@@ -25,7 +28,7 @@ DECLARE
   started bigint;
 BEGIN
   SET LOCAL lock_timeout = '1ms';  -- Citus forwards a SET statement to the worker node, but not a function's SET clause
-  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NOT NULL;
+  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND num_nulls(k.serial_key) = 0;
   GET DIAGNOSTICS started = ROW_COUNT;
   IF started < cardinality(job_ids) THEN
     DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
@@ -52,6 +55,7 @@ DECLARE
   free bigint[];
   keyed bigint[];
   conflicting bigint[];
+  blocked bigint[];
   moved bigint;
   can_all_start boolean;
   parents bigint[];
@@ -83,7 +87,7 @@ BEGIN
     UPDATE alkstore._keyed_job k SET unique_key = NULL
     WHERE k.job_id = ANY (ARRAY(
       SELECT o.job_id FROM alkstore._keyed_job o
-      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND o.unique_key IS NOT NULL
+      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND num_nulls(o.unique_key) = 0
       FOR UPDATE SKIP LOCKED));
     picked := NULL;
     passed := '{}';
@@ -110,7 +114,7 @@ BEGIN
         LIMIT 1) AS head
       FROM (
         SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
-        WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
+        WHERE k.job_id = ANY (picked) AND num_nulls(k.serial_key) = 0
         GROUP BY k.serial_key) l
     LOOP
       CONTINUE WHEN line.job_ids = ARRAY[line.head];
@@ -142,7 +146,8 @@ BEGIN
           FOR UPDATE SKIP LOCKED))
         RETURNING j.id
       )
-      UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
+      SELECT coalesce(array_agg(w.id), '{}') INTO blocked FROM waiting w;
+      UPDATE alkstore._keyed_job k SET turn = 2 WHERE k.job_id = ANY (blocked);  -- a join could scan the table
       GET DIAGNOSTICS moved = ROW_COUNT;
       budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
       IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
@@ -186,7 +191,7 @@ BEGIN
     picked := ARRAY(
       SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (conflicting) ORDER BY p.position);
     passed := ARRAY(
-      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND k.serial_key IS NOT NULL);
+      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND num_nulls(k.serial_key) = 0);
     IF picked = '{}' AND passed <> '{}' THEN
       picked := NULL;
       refused := NULL;

@@ -113,7 +113,7 @@ END $$;
 
 -- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
 -- that set the mark promoted the jobs that are due in this second.
--- `picked` is NULL if the mark is from another second or queue, or if no job follows it. The caller then scans from the beginning,
+-- `picked` is NULL if the queue has no mark from this second, or if no job follows it. The caller then scans from the beginning,
 -- since only that can show that the queue is empty. The other results are as in _claim, and `new_attempts` is NULL after a slow
 -- path. `row_ids` is always NULL, which makes a claim of 0.9.0 to 0.12.0 that was blocked during an upgrade look up its jobs by ID.
 CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(
@@ -122,13 +122,14 @@ CREATE OR REPLACE FUNCTION alkstore._pick_from_mark(
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
+  marks text := current_setting('alkstore._claim_mark');
+  mark bigint[] := alkstore._find_mark(marks, queue);
 BEGIN
   row_ids := NULL;
-  IF mark[1] <> date_part('epoch', moment) THEN
+  IF NOT starts_with(marks, '{' || date_part('epoch', moment)::bigint::text || ',') THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
     RETURN;
-  ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
+  ELSIF mark IS NULL THEN
     RETURN;
   END IF;
   SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)

@@ -1,6 +1,6 @@
 -- Slow path of claim: after a long scan ("walk") of the ready index, makes the next one shorter. claim.sql has the overview.
 --
--- Changes: _job (ready), the session setting that holds the mark, and whatever _promote changes.
+-- Changes: _job (ready), the session setting that holds the marks, and whatever _promote changes.
 -- Locks: expired rows of _job in ID order, then the locks of _promote. Locked rows are skipped.
 --
 -- Problem: a scan passes three kinds of entries before it reaches a claimable job.
@@ -27,24 +27,53 @@ CREATE OR REPLACE FUNCTION alkstore._rows_read() RETURNS bigint
 LANGUAGE sql VOLATILE
 AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
--- The mark is a bigint array, stored as text in the session setting alkstore._claim_mark. An empty setting means no mark.
+-- A session has at most one mark for each queue. A mark is a bigint array:
 --   [1]       the second in which the mark is valid, as Unix time
 --   [2]       the scope: a hash of the queue name and the OID of _job, since two schemas may have queues of the same name
 --   [3 to 5]  the index key of the last picked job: negated priority, run_at as Unix time, and ID
+-- The session setting alkstore._claim_mark holds all marks as the text of one array: the second, and then elements 2 to 5 of each
+-- mark. An empty setting means no marks.
 CREATE OR REPLACE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
 LANGUAGE sql STABLE
 AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
 
+-- Returns the queue's mark, or NULL. It searches the text, which is much faster than parsing the marks of hundreds of tenants.
+CREATE OR REPLACE FUNCTION alkstore._find_mark(marks text, queue text) RETURNS bigint[]
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  scope bigint := alkstore._mark_scope(queue);
+  rest text := nullif(split_part(marks, ',' || scope::text || ',', 2), '');
+BEGIN
+  RETURN CASE WHEN rest IS NOT NULL THEN ARRAY[
+    substr(split_part(marks, ',', 1), 2)::bigint, scope,
+    split_part(rest, ',', 1)::bigint, split_part(rest, ',', 2)::bigint, rtrim(split_part(rest, ',', 3), '}')::bigint] END;
+END $$;
+
+-- Every claim copies the setting, so it is limited to about 500 marks. Further queues get no mark in this second. If they
+-- replaced the oldest marks instead, queues that take turns would all lose theirs.
 CREATE OR REPLACE FUNCTION alkstore._set_mark(queue text, moment timestamptz, last_picked bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   scope bigint := alkstore._mark_scope(queue);
-  mark text;
+  prefix text := '{' || date_part('epoch', moment)::bigint::text;
+  marks text := current_setting('alkstore._claim_mark', true);
+  old_mark bigint[];
+  new_mark bigint[];
 BEGIN
-  SELECT ARRAY[date_part('epoch', moment)::bigint, scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id]::text INTO mark
+  IF starts_with(marks, prefix || ',') THEN
+    old_mark := alkstore._find_mark(marks, queue);
+  ELSE
+    marks := prefix || '}';
+  END IF;
+  SELECT ARRAY[scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id] INTO new_mark
   FROM alkstore._job j WHERE j.id = last_picked;
-  mark := set_config('alkstore._claim_mark', mark, false);
+  marks := set_config('alkstore._claim_mark', CASE
+    WHEN old_mark IS NOT NULL THEN replace(marks, array_to_string(old_mark[2:], ','), array_to_string(new_mark, ','))
+    WHEN octet_length(marks) < 22000 THEN replace(marks, '}', ',' || array_to_string(new_mark, ',') || '}')
+    ELSE marks
+  END, false);
 END $$;
 
 -- Sets ready = NULL on the expired jobs that a claim had to pass, which removes them from both indexes until they are swept. These
@@ -77,7 +106,7 @@ BEGIN
            LIMIT 20000)) met
         WHERE met.expires_at < moment
         LIMIT 10000))
-      AND e.expires_at < moment AND e.due_at <= moment
+      AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
     ORDER BY e.id
     FOR UPDATE SKIP LOCKED));
 END $$;

@@ -78,7 +78,7 @@ BEGIN
           _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim, _count_backlog, _cut,
           _decline, _delete_attempts, _delete_ended_batches, _delete_statuses, _doctor_jobs, _doctor_sequences, _empty_batch,
           _end_keyed, _end_statuses, _end_tracked, _enqueue, _enqueue_keyed, _erase_jobs, _erase_parent_queues, _erase_serial,
-          _erase_settings, _erase_window, _extended_until, _find_erasable, _find_parent_queues, _fire, _fire_keyed,
+          _erase_settings, _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed,
           _forget_children, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_live_child, _has_settings, _history_s,
           _hold_parents, _in_step, _interval_s, _is_of_tenant, _is_outdated, _is_unchecked, _is_within_batch,
           _keep_predecessors, _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end, _lock_to_end, _lock_tracked,

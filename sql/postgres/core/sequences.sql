@@ -48,6 +48,7 @@ END $$;
 
 CREATE OR REPLACE FUNCTION alkstore._advance_stream_sequences() RETURNS void
 LANGUAGE plpgsql VOLATILE
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   drawn bigint := coalesce(pg_sequence_last_value('alkstore._event_batch_id_seq'::regclass), 0);

@@ -41,7 +41,7 @@ EXCEPTION WHEN lock_not_available THEN
 END $$;
 
 CREATE OR REPLACE FUNCTION alkstore._prune_backlog_samples(moment timestamptz) RETURNS void
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql VOLATILE SET enable_sort = off  -- selects the index on sampled_at with any statistics
 AS $$
 BEGIN
   DELETE FROM alkstore._backlog_sample s WHERE s.ctid = ANY (ARRAY(

@@ -51,7 +51,7 @@ BEGIN
   END IF;
   PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
-    SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
+    SELECT a.ctid FROM alkstore._activity a
     WHERE (a.worker_id > '' AND a.minute <= last_over AND (
         a.seen_at IS NULL OR a.minute < day_ago OR EXISTS (
           SELECT FROM alkstore._activity l
@@ -59,8 +59,7 @@ BEGIN
       OR (a.worker_id = '' AND a.minute > 'epoch' AND a.minute < day_ago)
     FOR UPDATE SKIP LOCKED
   ), gone AS (
-    DELETE FROM alkstore._activity a USING past p
-    WHERE a.worker_id = p.worker_id AND a.minute = p.minute AND a.queue = p.queue
+    DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(SELECT p.ctid FROM past p))  -- a join can be quadratic
     RETURNING a AS told, a.queue, CASE WHEN a.minute < day_ago THEN 'epoch' ELSE a.minute END AS minute
   )
   INSERT INTO alkstore._activity AS a (worker_id, minute, queue, workers, done, retried, failed, waited, took)

@@ -5,6 +5,7 @@
 
 CREATE OR REPLACE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   moment timestamptz := alkstore._now();

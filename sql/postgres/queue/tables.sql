@@ -68,6 +68,7 @@ DO $$
 BEGIN
   CREATE INDEX IF NOT EXISTS _job_ready ON alkstore._job (queue, (-priority), run_at, id) WITH (deduplicate_items = off) WHERE ready;
   CREATE INDEX IF NOT EXISTS _job_due ON alkstore._job (queue, due_at) WHERE NOT ready;
+  -- Lookups by ID put IS TRUE around a condition on expires_at. Otherwise they may scan this index if it was empty when they were planned.
   CREATE INDEX IF NOT EXISTS _job_expires ON alkstore._job (queue, expires_at) WHERE expires_at IS NOT NULL;
 END $$;
 

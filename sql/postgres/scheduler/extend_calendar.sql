@@ -66,6 +66,7 @@ END $$;
 CREATE OR REPLACE FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamptz[], payloads anycompatible DEFAULT NULL)
 RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   checked json;

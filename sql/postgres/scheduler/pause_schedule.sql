@@ -5,6 +5,7 @@
 
 CREATE OR REPLACE FUNCTION alkstore.pause_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   name := alkstore._check_public_name('name', name);
@@ -32,6 +33,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.resume_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   name := alkstore._pin_shard(alkstore._check_public_name('name', name));

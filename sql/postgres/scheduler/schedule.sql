@@ -128,6 +128,7 @@ CREATE OR REPLACE FUNCTION alkstore.schedule(
   start_at timestamptz DEFAULT NULL, unique_key text DEFAULT NULL, serial_key text DEFAULT NULL)
 RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   seconds bigint;

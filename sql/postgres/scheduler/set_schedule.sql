@@ -11,6 +11,7 @@ CREATE OR REPLACE FUNCTION alkstore.set_schedule(
   visibility_timeout_s bigint DEFAULT NULL, backoff_base_s bigint DEFAULT NULL, dead_letter_retention_s bigint DEFAULT NULL)
 RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   seconds bigint := 0::bigint;

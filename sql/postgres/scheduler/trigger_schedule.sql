@@ -25,6 +25,7 @@ END $$;
 
 CREATE OR REPLACE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF alkstore.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   name := alkstore._pin_shard(alkstore._check_public_name('name', name));
@@ -44,6 +45,7 @@ Example:
 CREATE OR REPLACE FUNCTION alkstore.trigger_run(name text, scheduled_for timestamptz, payload anycompatible DEFAULT NULL)
 RETURNS SETOF alkstore.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
   content json;

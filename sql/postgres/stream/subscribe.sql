@@ -6,6 +6,7 @@
 
 CREATE OR REPLACE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   stream := alkstore._check_public_name('stream', stream);

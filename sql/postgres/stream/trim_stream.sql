@@ -1,12 +1,12 @@
 -- trim_stream deletes a stream's oldest events, but none that one of its consumers has not read.
 --
 -- Changes: deletes from _place and _event.
--- Locks: for each event, its row of _place and then its row of _event; it waits for a concurrent trim. Consumers are not locked.
+-- Locks: the events' rows of _place, and then those of _event; it waits for a concurrent trim. Consumers are not locked.
 
 CREATE OR REPLACE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NULL, n bigint DEFAULT NULL) RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- Force index scans and nested loops regardless of the statistics, so that every trim visits the events in the same order.
-SET enable_seqscan = off SET enable_bitmapscan = off SET enable_hashjoin = off SET enable_mergejoin = off SET jit = off
+-- Force index scans regardless of the statistics, so that every trim visits the events in the same order.
+SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   up_to bigint;
@@ -21,12 +21,14 @@ BEGIN
       SELECT p.event_offset FROM alkstore._place p WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
       ORDER BY p.event_offset OFFSET n - 1 LIMIT 1), up_to);
   END IF;
+  -- A join could scan all of _event, if that table was small when it was analyzed.
   WITH place AS (
     DELETE FROM alkstore._place p
     WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
     RETURNING p.batch_id, p.position
   )
-  DELETE FROM alkstore._event e USING place p WHERE e.batch_id = p.batch_id AND e.position = p.position;
+  DELETE FROM alkstore._event e WHERE e.ctid = ANY (ARRAY(
+    SELECT (SELECT o.ctid FROM alkstore._event o WHERE o.batch_id = p.batch_id AND o.position = p.position) FROM place p));
   GET DIAGNOSTICS trimmed = ROW_COUNT;
   RETURN trimmed;
 END $$;

@@ -42,10 +42,10 @@ CREATE VIEW IF NOT EXISTS alkstore_fire_schedules(name, n) AS SELECT NULL, NULL 
 
 -- Fires the due schedules, most overdue first. `missed` is the number of a schedule's runs that are due. `boundaries_before` is
 -- the number of runs that earlier schedules fire in this call, which enforces the batch size.
+-- Without a WHERE clause, the DELETE would write a page even if the table is empty, which wakes idle workers.
 CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
   INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now)
   SELECT
@@ -62,7 +62,7 @@ BEGIN
         iif(
           s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
           (c.now - s.next_run_at) / s.interval_s + 1) AS missed
-      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
+      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s INDEXED BY __alkstore_schedule_2_due ON s.next_run_at <= c.now
       WHERE NEW.name IS NULL OR s.name = NEW.name
       ORDER BY s.next_run_at, s.name
       LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s

@@ -33,6 +33,7 @@ SELECT id, channel, payload, sent_at FROM __alkstore_message;
 CREATE VIEW IF NOT EXISTS alkstore_notify(channel, payload) AS SELECT NULL, NULL WHERE 0;
 
 -- Deletes up to two old messages for each new one, so that a backlog shrinks and every call stays short.
+-- The two oldest messages are deleted separately. With IN, SQLite scans the table if ANALYZE ran while it was small.
 CREATE TRIGGER IF NOT EXISTS __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
 BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
@@ -52,7 +53,8 @@ BEGIN
     END,
     now
   FROM __alkstore_clock;
-  DELETE FROM __alkstore_message WHERE id IN (
-    SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
-    WHERE sent_at < (SELECT now FROM __alkstore_clock) - 300);
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT id FROM __alkstore_message ORDER BY id LIMIT 1, 1) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT min(id) FROM __alkstore_message) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
 END;

@@ -64,6 +64,39 @@ def per_claim(session: Session, seconds: int) -> float:
     return mean(costs)
 
 
+@pytest.mark.parametrize(("queues", "finished"), [(2, 10_000), (20, 2_000)])
+def test_queues_that_take_turns_keep_their_own_marks(
+    session: Session, queues: int, finished: int
+) -> None:
+    names = [f"q/tenant={n}" for n in range(queues)]
+    work = (
+        "SELECT alkstore.ack_batch('{0}', array_agg(job_id)) FROM alkstore.claim('{0}', 'w', {1})"
+    )
+    with old_snapshot(session.url):
+        for name in names:
+            session.run(f"SELECT alkstore.enqueue_batch('{name}', '{list(range(-finished, 50))}')")
+            session.run(work.format(name, finished))
+        session.advance(1)
+        assert [claim(session, queue=name) for name in names] == [[0]] * queues
+        in_turn = mean(session.pages(work.format(name, 1)) for name in names * 10)
+        assert [claim(session, queue=name) for name in names] == [[11]] * queues
+        assert in_turn <= 1.5 * session.cost(work.format(names[0], 1))
+
+
+def test_marks_are_replaced_and_their_number_is_bounded(session: Session) -> None:
+    session.store(READY, 2)
+    mark = "SELECT alkstore._set_mark(n::text, alkstore._now(), {}) FROM generate_series(1, {}) n"
+    read = """
+        SELECT (alkstore._find_mark(current_setting('alkstore._claim_mark'), queue))[5]
+        FROM unnest('{1, 2, 300, 1000}'::text[]) queue"""
+    session.run(mark.format(1, 1000))
+    session.run(mark.format(2, 2))
+    assert session.run(read) == [(2,), (2,), (1,), (None,)]
+    session.advance(1)
+    session.run(mark.format(1, 1))
+    assert session.run(read) == [(1,), (None,), (None,), (None,)]
+
+
 def cost_after_5_000_jobs(url: str) -> float:
     with Session(url) as session:
         session.empty()
