@@ -198,8 +198,10 @@ DECLARE
   queues text[];
   renamed bigint;
 BEGIN
-  SELECT array_agg(c.job_id), array_agg(DISTINCT c.parent_id) INTO ids, parents FROM alkstore._child c
-  WHERE c.job_id > passed AND c.job_id <= last_id AND alkstore._is_of_tenant(c.queue, suffix) AND c.outcome <> 'live';
+  -- Without OFFSET, the planner may read all of _child_parent, which is in the order that DISTINCT needs.
+  SELECT array_agg(c.job_id), array_agg(DISTINCT c.parent_id) INTO ids, parents
+  FROM (SELECT o.* FROM alkstore._child o WHERE o.job_id > passed AND o.job_id <= last_id OFFSET 0) c
+  WHERE alkstore._is_of_tenant(c.queue, suffix) AND c.outcome <> 'live';
   IF ids IS NULL THEN
     RETURN true;
   END IF;
