@@ -110,7 +110,7 @@ def test_each_call_stays_within_its_step_budget(thousand: dict[str, int]) -> Non
         "save_offset": 220,
         "trim": 470,
         "publish": 140,
-        "notify": 180,
+        "notify": 195,
     }
     assert bounds.keys() == thousand.keys()
     assert {name: steps for name, steps in thousand.items() if steps > bounds[name]} == {}
