@@ -30,7 +30,7 @@ MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
 MOVED |= {"_batch", "_batch_tally", "_ended_batch", "_status"}
 
 # The parser has no catalog. Add a built-in function here if pg_proc.provolatile is 'i' for it.
-IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "width_bucket"}
+IMMUTABLE_BUILTINS = {"array_position", "max", "split_part", "width_bucket", "num_nulls"}
 IMMUTABLE_BUILTINS |= {"make_interval", "regexp_replace", "to_timestamp"}
 
 
