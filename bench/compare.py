@@ -4,8 +4,10 @@
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
     python -m bench compare graphile-worker --engine postgres --only throughput --only retries
+    python -m bench compare django-tasks-db --only django_tasks
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
+For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
 The contestants take turns at each exercise. After three rounds, only alkstore and its close rivals
 continue, for as many rounds as there is time. The results are saved after every round, and those of
 a run with all peers also go into docs/performance.md.
@@ -19,7 +21,7 @@ import time
 from collections import defaultdict
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import contextmanager
+from contextlib import ExitStack, contextmanager
 from itertools import count
 
 from bench import enqueue_batch
@@ -27,6 +29,7 @@ from bench.comparison import installation, page, rivals
 from bench.comparison.chart import chart
 from bench.comparison.contestant import EXERCISES, Contestant, Exercise, Size
 from bench.comparison.metrics import CLAIMED, MEMORY, Metric, Results
+from bench.comparison.redis import temporary_redis
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
 from bench.harness.rounds import in_order
@@ -42,7 +45,12 @@ class Comparison:
     """The contestants, and what has been measured so far."""
 
     def __init__(
-        self, databases: list[Database], packages: set[str], size: Size, exercises: list[Exercise]
+        self,
+        databases: list[Database],
+        packages: set[str],
+        size: Size,
+        exercises: list[Exercise],
+        cleanup: ExitStack,
     ) -> None:
         self._exercises = exercises
         self._databases = {database.engine: database for database in databases}
@@ -52,22 +60,32 @@ class Comparison:
         self._versions: dict[str, str] = {}
         self._sql_section = ""
         peers = [p for p in PEERS if p.package in packages and p.engine in self._databases]
+        if "django-tasks-db" not in packages or Contestant.django_tasks not in exercises:
+            peers = [peer for peer in peers if not peer.django]
+        elif exercises == [Contestant.django_tasks]:
+            peers = [peer for peer in peers if peer.django]
+        stores = {}
         for peer in peers:
             with self._noting_errors(f"{peer.package} could not be installed"):
                 self._versions[peer.package] = installation.install(peer)
+                if peer.redis:
+                    stores[peer] = redis = cleanup.enter_context(temporary_redis())
+                    self._versions[peer.package] += f" on Redis {redis.version()}"
+                else:
+                    stores[peer] = self._databases[peer.engine]
         if "pgmq" in packages and "PostgreSQL" in self._databases and exercises == EXERCISES:
             with self._noting_errors("The comparison in SQL failed"):
                 self._sql_section = enqueue_batch.measure(3 if size is QUICK else None)
 
         def prepare(peer: Peer) -> Contestant | None:
             with self._noting_errors(f"{peer} could not be prepared"):
-                contestant = Contestant(peer, self._databases[peer.engine], size, exercises)
+                contestant = Contestant(peer, stores[peer], size, exercises)
                 report.progress(f"{peer} is ready")
                 return contestant
             return None
 
         with ThreadPoolExecutor(2 * (os.cpu_count() or 1)) as pool:
-            prepared = pool.map(prepare, [p for p in peers if p.package in self._versions])
+            prepared = pool.map(prepare, stores)
             self._contestants = [contestant for contestant in prepared if contestant]
 
     @contextmanager
@@ -149,9 +167,11 @@ def main() -> None:
 
     deadline = time.monotonic() + 60 * args.minutes
     report.progress("installing and preparing the peers")
-    with temporary_databases(args.engine) as databases:
+    with temporary_databases(args.engine) as databases, ExitStack() as cleanup:
         packages = {"alkstore", *(args.packages or known)}
-        comparison = Comparison(databases, packages, QUICK if args.quick else FULL, exercises)
+        comparison = Comparison(
+            databases, packages, QUICK if args.quick else FULL, exercises, cleanup
+        )
         for rounds in count(1):
             started_at = time.monotonic()
             comparison.run_round(rounds - 1)

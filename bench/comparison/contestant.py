@@ -10,6 +10,7 @@ from typing import NamedTuple
 
 from bench.comparison import metrics
 from bench.comparison.program import PeerError, Program, request_all
+from bench.comparison.redis import Redis
 from bench.harness.databases import Database, Sqlite
 from bench.harness.latency import HANDLERS, distant
 from bench.peers import Peer
@@ -56,8 +57,9 @@ class Contestant:
     """A peer with its template databases, which are filled once and copied for each exercise."""
 
     def __init__(
-        self, peer: Peer, database: Database, size: Size, exercises: list[Exercise]
+        self, peer: Peer, database: Database | Redis, size: Size, exercises: list[Exercise]
     ) -> None:
+        size = size._replace(jobs=min(size.jobs, peer.max_jobs or size.jobs))
         self.peer, self._database, self._size = peer, database, size
         self._one_job, self._backlog, self._large, self._queues, self._current = (
             f"{peer.name.replace(' ', '_')}_{name}"
@@ -82,6 +84,8 @@ class Contestant:
             database.vacuum(self._queues)
 
     def takes_part(self, exercise: Exercise, round_number: int) -> bool:
+        if self.peer.django:
+            return exercise is Contestant.django_tasks
         if round_number == 0 or exercise in (Contestant.enqueue, Contestant.throughput):
             return True
         return not self.peer.slow and exercise is not Contestant.claimed_jobs
@@ -203,8 +207,8 @@ class Contestant:
 
     def held_snapshot(self) -> Measurements:
         """Another session holds a snapshot from before a whole backlog of jobs was finished."""
-        if isinstance(self._database, Sqlite):
-            return  # SQLite's tables keep no old row versions
+        if isinstance(self._database, Sqlite | Redis):
+            return  # they keep no old row versions
         name = self._copy(self._backlog)
         with self._database.connect(name) as holder:
             holder.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
@@ -229,6 +233,14 @@ class Contestant:
                 raise PeerError(f"a job did not run within {WORKER_TIMEOUT_S} s")
             yield metrics.WAKE_UP, 1000 * median(worker.request("latencies")[-samples:])
 
+    def django_tasks(self) -> Measurements:
+        """The first tasks are skipped, because they run beside the worker's startup."""
+        if self.peer.django:
+            yield metrics.DJANGO_ENQUEUE, dict(self.enqueue())[metrics.SINGLE]
+            work = self._work(self._copy(self._backlog), skip=self._size.jobs // 100)
+            yield metrics.DJANGO_THROUGHPUT, work.rate
+            yield metrics.DJANGO_CPU, work.cpu_us
+
 
 Exercise = Callable[[Contestant], Measurements]
 EXERCISES: list[Exercise] = [
@@ -243,4 +255,5 @@ EXERCISES: list[Exercise] = [
     Contestant.wake_up,
     Contestant.distant_enqueue,
     Contestant.distant_worker,
+    Contestant.django_tasks,
 ]

@@ -26,11 +26,16 @@ BACKLOG = Metric("large backlog", "jobs/s")
 MEMORY = Metric("worker's memory", "MB", lower_is_better=True)
 DISTANT_ENQUEUE = Metric("single enqueue at 5 ms", "jobs/s")
 DISTANT_WORKER = Metric("50 handlers at 5 ms", "jobs/s")
+DJANGO_ENQUEUE = Metric("Django enqueue", "tasks/s")
+DJANGO_THROUGHPUT = Metric("Django throughput", "tasks/s")
+DJANGO_CPU = Metric("CPU time per Django task", "µs", lower_is_better=True)
 CLAIMED = Metric("measured peak", "jobs")
 
 BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, CPU, MEMORY]
 WORKLOADS = [TWO_WORKERS, QUEUES, RETRIES, SNAPSHOT, BACKLOG]
 NETWORK = [DISTANT_ENQUEUE, DISTANT_WORKER]
-RANKED = BASICS + WORKLOADS + NETWORK
+DJANGO = [DJANGO_ENQUEUE, DJANGO_THROUGHPUT, DJANGO_CPU]
+GROUPS = [BASICS, WORKLOADS, NETWORK, DJANGO]
+RANKED = [metric for group in GROUPS for metric in group]
 
 Results = dict[Metric, dict[Peer, dict[int, float]]]  # of one engine, by round

@@ -5,8 +5,8 @@ from __future__ import annotations
 import inspect
 
 import alkstore
-from bench.comparison.metrics import BASICS, CLAIMED, NETWORK, RANKED, WORKLOADS, Metric, Results
-from bench.comparison.rivals import Rounds, advantages, best_rivals
+from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, RANKED, Metric, Results
+from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
 from bench.harness.report import conditions, short, table
 from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
@@ -30,9 +30,10 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
                 "rounds",
             ]
             parts.append(table(header, rows))
-        for group in (BASICS, WORKLOADS, NETWORK):
+        for group in GROUPS:
             if metrics := [metric for metric in group if metric in results]:
-                parts.append(figures_table(results, metrics, peers, versions))
+                entrants = [peer for peer in peers if peer.django == (group is DJANGO)]
+                parts.append(figures_table(results, metrics, entrants, versions))
         parts.append(held_jobs_table(results, peers))
     return "\n\n".join(parts)
 
@@ -71,8 +72,8 @@ def ratio_rows(results: Results) -> list[list[object]]:
         by_name = {peer.name: values for peer, values in samples.items()}
         for rival in best_rivals(metric, samples):
             both = [
-                advantages(metric, by_name.get(name, {}), samples[rival])
-                for name in ("alkstore", "alkstore tasks")
+                advantages(metric, ours, samples[rival])
+                for ours in (our_rounds(samples), by_name.get("alkstore tasks", {}))
             ]
             cells = [ratio(each) if each else "-" for each in both]
             rows.append([metric.title, rival.name, *cells, len(both[0])])

@@ -34,9 +34,15 @@ def undecided(metric: Metric, samples: Samples) -> set[Peer]:
     return rivals and rivals | {peer for peer in samples if peer.package == "alkstore"}
 
 
+def our_rounds(samples: Samples) -> Rounds:
+    """Return the results of `Queue` and `Worker`, or those of the Django backend."""
+    names = ("alkstore", "alkstore Django")
+    return next((values for peer, values in samples.items() if peer.name in names), {})
+
+
 def _leads(metric: Metric, samples: Samples) -> dict[Peer, float]:
-    """Return the median advantage of `Queue` and `Worker` over each other queue."""
-    ours = next((values for peer, values in samples.items() if peer.name == "alkstore"), {})
+    """Return the median advantage of alkstore over each other queue."""
+    ours = our_rounds(samples)
     return {
         peer: median(ratios)
         for peer, theirs in samples.items()

@@ -22,6 +22,9 @@ class Peer(NamedTuple):
     workloads: tuple[str, ...] = ("queues", "retries", "waiting")  # supported besides "plain"
     slow: bool = False  # runs most exercises in the first round only
     large_backlog: bool = False
+    max_jobs: int | None = None  # a smaller backlog, for peers that enqueue it one job at a time
+    django: bool = False  # a backend for Django's tasks, which is compared only with the other one
+    redis: bool = False  # keeps its jobs in Redis, and is listed with the peers on `engine`
     requirements: tuple[str, ...] = ()  # for pip, if the package name is not enough
     version: str = ""  # a Python expression, if the package's version is not the one to report
 
@@ -30,7 +33,7 @@ class Peer(NamedTuple):
         return self.name.split()[0]
 
     def __str__(self) -> str:
-        return f"{self.name} on {self.engine}"
+        return self.name if self.redis else f"{self.name} on {self.engine}"
 
 
 ALKSTORE = Peer(
@@ -65,6 +68,26 @@ HUEY = Peer(
     slow=True,
     requirements=("huey", "psycopg[binary]"),
 )
+DJANGO = {"workloads": (), "max_jobs": 10_000, "django": True}
+DJANGO_BACKENDS = [
+    Peer(
+        "alkstore Django",
+        "alkstore_django.py",
+        "PostgreSQL",
+        "1 running and {prefetch} prefetched, plus unsent acks",
+        requirements=("--editable", ".[postgres,django]"),
+        version=f"__import__('django') and {ALKSTORE.version}",
+        **DJANGO,
+    ),
+    Peer(
+        "django-tasks-db",
+        "django_tasks_db.py",
+        "PostgreSQL",
+        "1 running",
+        requirements=("django-tasks-db", "psycopg[binary]"),
+        **DJANGO,
+    ),
+]
 
 PEERS = [
     ALKSTORE,
@@ -128,6 +151,17 @@ PEERS = [
         large_backlog=True,
     ),
     HUEY,
+    Peer(
+        "celery",
+        "celery.py",
+        "PostgreSQL",
+        "100, of which 1 is running",
+        slow=True,
+        max_jobs=10_000,
+        redis=True,
+        requirements=("celery[redis]",),
+    ),
+    *DJANGO_BACKENDS,
     ALKSTORE_SQLITE,
     ALKSTORE_SQLITE._replace(**TASKS),
     Peer(
@@ -149,4 +183,5 @@ PEERS = [
         workloads=(),
         slow=True,
     ),
+    *(peer._replace(engine="SQLite") for peer in DJANGO_BACKENDS),
 ]

@@ -21,11 +21,14 @@ import itertools
 import json
 import logging
 import math
+import os
 import random
 import sys
+import threading
 import time
 from collections import Counter
 from collections.abc import Callable
+from queue import SimpleQueue
 from typing import Any
 
 from bench.harness import latency
@@ -98,7 +101,13 @@ class Requests:
     async def fill(self, jobs: int) -> None:
         size = BATCH if len(QUEUES) > 1 else BATCH * 100
         for number, done in enumerate(range(0, jobs, size)):
-            await call(self._producers[number % len(QUEUES)][1], min(size, jobs - done))
+            one, many = self._producers[number % len(QUEUES)]
+            count = min(size, jobs - done)
+            if many:
+                await call(many, count)
+            else:
+                for _ in range(count):
+                    await call(one, 0)
 
     def work(self) -> None:
         record, counter = self._latencies.append, itertools.count(1)
@@ -145,3 +154,24 @@ async def respond(requests: Requests) -> None:
 
 def serve(install: Any, producer: Any, work: Any, run: Any = asyncio.run) -> None:
     run(respond(Requests(install, producer, work)))
+
+
+def serve_command(install: Any, producer: Any, work: Any) -> None:
+    """Like `serve`, for a worker that needs the main thread because it handles signals."""
+    started: SimpleQueue[tuple[object, ...]] = SimpleQueue()
+
+    async def start(*arguments: object) -> None:
+        started.put(arguments)
+        await asyncio.Future()
+
+    def serve_and_exit() -> None:
+        serve(install, producer, start)
+        os._exit(0)
+
+    threading.Thread(target=serve_and_exit, daemon=True).start()
+    try:
+        work(*started.get())
+    except Exception as error:
+        print(repr(error), file=sys.stderr, flush=True)
+    finally:
+        os._exit(1)  # a normal exit would wait for the thread that reads the requests

@@ -41,7 +41,7 @@ def use_this_interpreter(monkeypatch: pytest.MonkeyPatch) -> None:
 def test_every_metric_is_measured(engine: str, tmp_path: Path) -> None:
     [peer] = [peer for peer in PEERS if (peer.name, peer.engine) == ("alkstore", engine)]
     size = Size(seconds=0.1, jobs=20_000, large_backlog=20_000, wake_ups=1)
-    expected = {*metrics.RANKED, metrics.CLAIMED}
+    expected = {*metrics.RANKED, metrics.CLAIMED} - {*metrics.DJANGO}
     with Server() as server:
         database = Postgres(server) if engine == "PostgreSQL" else Sqlite(tmp_path)
         contestant = Contestant(peer, database, size, EXERCISES)
@@ -50,6 +50,26 @@ def test_every_metric_is_measured(engine: str, tmp_path: Path) -> None:
     assert set(values) == expected - (needs_server if engine == "SQLite" else set())
     del values[metrics.CLAIMED], values[metrics.CPU]  # so short a sample can be 0
     assert min(values.values()) > 0
+
+
+def test_the_django_backend_is_measured(tmp_path: Path) -> None:
+    size = Size(seconds=0.1, jobs=200, large_backlog=0, wake_ups=0)
+    contestant = Contestant(ON_SQLITE["alkstore Django"], Sqlite(tmp_path), size, EXERCISES)
+    [exercise] = [each for each in EXERCISES if contestant.takes_part(each, 0)]
+    values = dict(exercise(contestant))
+    assert list(values) == metrics.DJANGO
+    assert values[metrics.DJANGO_THROUGHPUT] > 0
+
+
+def test_the_django_backends_have_a_table_of_their_own() -> None:
+    rates = {ON_SQLITE["alkstore Django"]: {0: 900}, ON_SQLITE["django-tasks-db"]: {0: 300}}
+    results = {metrics.SINGLE: {ALKSTORE: {0: 5}}, metrics.DJANGO_THROUGHPUT: rates}
+    text = page.markdown({"SQLite": results}, {"alkstore": "v1", "django-tasks-db": "v2"})
+    assert "| Django throughput | django-tasks-db | 3.00 (3.00 to 3.00) | - | 1 |" in text
+    assert [line for line in text.splitlines() if " v1 " in line] == [
+        "| alkstore v1 | 5 |",
+        "| alkstore Django v1 | 900 |",
+    ]
 
 
 def test_a_peers_error_is_reported(tmp_path: Path) -> None:
