@@ -5,7 +5,8 @@
 -- for the prefix `<queue>/tenant=` (admit.sql). A sweep of the base queue covers it (sweep_expired.sql).
 --
 -- The names of a queue's tenants sort from `<queue>/tenant=` to below `<queue>/tenant>`. The recursive queries are skip scans of
--- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs.
+-- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs. Under an
+-- old snapshot, active_tenants uses a bitmap scan instead (_is_mostly_dead).
 --
 -- Changes: _prune_inherited_limits deletes rows of _queue_limit, and active_tenants may change `ready` in _job.
 -- Locks: _prune_inherited_limits takes the advisory locks of the prefix and of up to 500 tenants until commit, without waiting.
@@ -45,6 +46,37 @@ BEGIN
     FOR UPDATE SKIP LOCKED));
 END $$;
 
+-- True if reading every due job is likely to cost less than a skip scan, which reads a table page for each dead row that an old snapshot
+-- retains. Dead rows from before the last ANALYZE have normally survived a vacuum, so they count in full. Newer ones count for a
+-- twentieth, because a skip scan passes them quickly if no snapshot needs them.
+CREATE OR REPLACE FUNCTION alkstore._is_mostly_dead() RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  jobs oid := 'alkstore._job'::regclass::oid;
+  -- PostgreSQL 14 would wait for its statistics collector to write a file.
+  dead bigint := CASE WHEN current_setting('server_version_num')::int >= 150000 THEN pg_stat_get_dead_tuples(jobs) ELSE 0 END;
+BEGIN
+  RETURN dead > 20000 AND greatest(dead / 20, dead - pg_stat_get_mod_since_analyze(jobs)) > pg_stat_get_live_tuples(jobs);
+END $$;
+
+-- Finds the names from `first` to below `bound` that have due jobs, with a bitmap scan, which reads each table page at most once.
+-- `expired` lists those whose due jobs have all expired, and `active` the others.
+CREATE OR REPLACE FUNCTION alkstore._scan_tenants(
+  first text, bound text, paused text[], moment timestamptz, OUT active text[], OUT expired text[])
+LANGUAGE plpgsql STABLE SET enable_bitmapscan = on SET enable_indexscan = off
+AS $$
+BEGIN
+  SELECT array_agg(t.name ORDER BY t.name) FILTER (WHERE NOT t.has_expired), array_agg(t.name) FILTER (WHERE t.has_expired)
+  INTO active, expired
+  FROM (
+    SELECT j.queue AS name, bool_and((j.expires_at < moment) IS TRUE) AS has_expired
+    FROM alkstore._job j
+    WHERE (j.ready OR NOT j.ready) AND j.queue >= first AND j.queue < bound AND j.due_at <= moment  -- the OR selects both indexes
+    GROUP BY j.queue) t
+  WHERE t.name NOT IN (SELECT unnest(paused));
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.active_tenants(queue text, after text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- claim explains these settings.
@@ -72,6 +104,11 @@ BEGIN
     END IF;
   END IF;
   LOOP
+    IF n IS NULL AND alkstore._is_mostly_dead() THEN  -- with `n`, every page would read the jobs of all later pages
+      SELECT s.active, s.expired INTO candidates, expired FROM alkstore._scan_tenants(first, bound, paused, moment) s;
+      RETURN QUERY SELECT unnest(candidates);
+      EXIT;
+    END IF;
     -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
     WITH RECURSIVE ready (name, expires_at) AS (
       (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment
