@@ -50,7 +50,7 @@ END $$;
 -- retains. Dead rows from before the last ANALYZE have normally survived a vacuum, so they count in full. Newer ones count for a
 -- twentieth, because a skip scan passes them quickly if no snapshot needs them.
 CREATE OR REPLACE FUNCTION alkstore._is_mostly_dead() RETURNS boolean
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql STABLE
 AS $$
 DECLARE
   jobs oid := 'alkstore._job'::regclass::oid;
