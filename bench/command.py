@@ -1,6 +1,7 @@
 """Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
 
     python -m bench command --engine postgres    # under a minute for each engine
+    python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
 Each worker is a real process that drains a backlog of empty tasks and logs to a file. The first
 row is the worker of `python -m bench compare`, which logs nothing. Start-up is not measured.
@@ -18,11 +19,11 @@ from statistics import median
 from tempfile import TemporaryFile
 from typing import NamedTuple
 
-import alkstore
 from bench.comparison import installation
 from bench.harness import options, report
 from bench.harness.databases import Database, process_cpu_s, stat, temporary_databases
 from bench.harness.rounds import Figures, interleave, ratio
+from tests.harness import releases
 
 APP = "bench.programs.command_app"
 COMMAND = f"alkstore worker {APP}:app"
@@ -35,6 +36,8 @@ class Case(NamedTuple):
     tasks: int
     tenants: int = 0
     task: str = "job"
+    shared_limit: int = 10  # for all tenants together; each may run two jobs at once
+    release: str | None = None  # its package and schema replace those of the checkout
 
 
 class Result(NamedTuple):
@@ -50,20 +53,30 @@ CASES = {
     "threads": Case("`--concurrency 10`", f"{COMMAND} --concurrency 10", 7000),
     "processes": Case("`--processes 1`", f"{COMMAND} --processes 1", 1500),
     "tenants": Case("100 tenants, limits and history", COMMAND, 600, tenants=100),
+    "features": Case("The same with a result", COMMAND, 1000, tenants=100, task="result"),
+    "features-50": Case(
+        "The same with 50 handlers", f"{COMMAND} --concurrency 50", 3000, 100, "result", 50
+    ),
     "django": Case("`manage.py alkstore_worker`", DJANGO, 1500, task="__main__.job"),
 }
 
 
-def fill(database: Database, case: Case, jobs: int) -> None:
-    database.create("command", template="installed")
-    with alkstore.open(database.url("command"), synchronous="normal") as store:
-        queue = store.queue("default")
-        if case.tenants:
-            queue.set_history(3600)
-        queues = [queue.tenant(str(number)) for number in range(case.tenants)] or [queue]
-        for number, each in enumerate(queues):
-            share = len(range(number, jobs, len(queues)))
-            each.enqueue_batch([{"task": case.task, "args": [0.0]}] * share)
+def environment_of(release: str | None) -> dict[str, str]:
+    package = {"PYTHONPATH": str(releases.unpacked(release))} if release else {}
+    return installation.environment() | package
+
+
+def install(database: Database, release: str | None) -> None:
+    """Create a template database, named after the release."""
+    database.create(name := release or "installed")
+    code = f"import alkstore; alkstore.install({database.url(name)!r})"
+    subprocess.run([sys.executable, "-c", code], env=environment_of(release), check=True)
+
+
+def fill(database: Database, case: Case, jobs: int, environment: dict[str, str]) -> None:
+    database.create("command", template=case.release or "installed")
+    program = ["bench.programs.command_fill", case.task, str(jobs), str(case.tenants)]
+    subprocess.run([sys.executable, "-m", *program], cwd=report.ROOT, env=environment, check=True)
     database.vacuum("command")
 
 
@@ -80,12 +93,12 @@ def worker_cpu_s(pid: int) -> float:
 def measure(database: Database, scale: float, case: Case) -> Result:
     tasks = max(10, int(case.tasks * scale))
     margin = tasks // 10  # warms the worker up, and keeps it busy during the last reading
-    fill(database, case, tasks + 2 * margin)
-    environment = installation.environment() | {
+    environment = environment_of(case.release) | {
         "BENCH_URL": database.url("command"),
         "BENCH_MARKS": f"{margin} {margin + tasks}",
-        "BENCH_TENANTS": "yes" if case.tenants else "",
+        "BENCH_SHARED_LIMIT": str(case.shared_limit) if case.tenants else "",
     }
+    fill(database, case, tasks + 2 * margin, environment)
     command = [sys.executable, "-m", *case.command.split()]
     with (
         TemporaryFile("w+") as log,
@@ -122,19 +135,43 @@ def row(case: Case, results: list[Result], baselines: list[Result]) -> list[str]
     ]
 
 
+def against(release: str, database: Database, names: list[str], scale: float, rounds: int) -> str:
+    """Return a table that compares these rows with the same rows in a release."""
+    install(database, release)
+    rows = []
+    for name in names:
+        pair = [CASES[name], CASES[name]._replace(release=release)]
+        results = interleave(pair, partial(measure, database, scale), rounds).values()
+        new, old = (
+            zip(*[(*each, each.worker_us + each.server_us) for each in version], strict=True)
+            for version in results
+        )
+        cells = [
+            f"{median(a):.0f} / {median(b):.0f}: {ratio(a, b)}" if all(b) else "-"
+            for a, b in zip(new, old, strict=True)
+        ]
+        rows.append([name, *cells])
+    columns = ["tasks/s", "worker CPU, µs", "server CPU, µs", "both, µs"]
+    return report.table([f"{database.title}, to {release}", *columns], rows)
+
+
 def main() -> None:
     parser = options.parser(__doc__, rounds=3, engine=True)
     parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows and the first")
     parser.add_argument(
         "--scale", type=options.positive(float), default=1, help="multiplies the backlog (1)"
     )
+    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
     args = parser.parse_args()
-    cases = [BASELINE, *(CASES[name] for name in args.only or CASES)]
+    names = args.only or list(CASES)
+    cases = [BASELINE, *(CASES[name] for name in names)]
     columns = ["tasks/s", "worker CPU, µs", "to the first row", "server CPU, µs"]
     with temporary_databases(args.engine) as databases:
         for database in databases:
-            database.create("installed")
-            alkstore.install(database.url("installed"))
+            install(database, None)
+            if args.against:
+                print(against(args.against, database, names, args.scale, args.rounds), end="\n\n")
+                continue
             results = interleave(cases, partial(measure, database, args.scale), args.rounds)
             rows = [row(case, results[case], results[BASELINE]) for case in results]
             print(report.table([database.title, *columns], rows), end="\n\n")

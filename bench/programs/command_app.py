@@ -8,14 +8,20 @@ from bench.programs.command_marks import count_task
 
 app = App(os.environ["BENCH_URL"], name="bench", synchronous="normal")
 
-if os.environ.get("BENCH_TENANTS"):
+if shared_limit := os.environ.get("BENCH_SHARED_LIMIT"):
     app.limit("default", concurrency=2, per_tenant=True)
-    app.limit("default", concurrency=CONCURRENCY, shared=True)
+    app.limit("default", concurrency=int(shared_limit), shared=True)
 
 
 @app.task(name="job")
 def job(at: float) -> None:
     count_task()
+
+
+@app.task(name="result", keep_result=True)
+def result(at: float) -> float:
+    count_task()
+    return at
 
 
 if __name__ == "__main__":
