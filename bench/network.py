@@ -1,34 +1,35 @@
 """An enqueue and a worker that are 5 ms from PostgreSQL, as shares of what the delay allows.
 
     python -m bench network    # about a minute
+    python -m bench network --against 0.12.0 --only queues    # ratios to a release
 
-A run rewrites the table in docs/performance.md.
+A complete run rewrites the table in docs/performance.md.
 """
 
 from __future__ import annotations
 
-import asyncio
+import subprocess
+import sys
 import time
 from collections.abc import Callable
 from functools import partial
 from statistics import median
-from typing import Any
 
 import psycopg
 
 import alkstore
+from bench.command import environment_of, install
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
-from bench.harness.latency import HANDLERS, JOB_S, distant
+from bench.harness.latency import distant
 from bench.harness.rounds import interleave, ratio
+from tests.harness import releases
 
-WARM_UP_S, MEASURED_S = 1, 3
-
-# The options of a job, by its number.
-CASES: dict[str, Callable[[int], dict[str, Any]]] = {
-    "plain jobs": lambda number: {},
-    "`max_attempts=1`": lambda number: {"max_attempts": 1},
-    "500 serial keys": lambda number: {"serial_key": f"key {number % 500}"},
+CASES = {
+    "plain": "plain jobs",
+    "once": "`max_attempts=1`",
+    "keys": "500 serial keys",
+    "queues": "500 queues, each limited to 3 at once",
 }
 
 
@@ -51,36 +52,38 @@ def round_trips(url: str, rounds: int) -> str:
     return ratio(times[enqueue], times[insert])
 
 
-def busy_share(database: Database, url: str, case: str) -> float:
-    database.create("network", template="installed")
-    with alkstore.open(database.url("network")) as store, store.transaction() as tx:
-        for number in range(int((WARM_UP_S + MEASURED_S + 1) * HANDLERS / JOB_S)):
-            store.queue("q").enqueue(number, tx=tx, **CASES[case](number))
-    start = time.perf_counter() + WARM_UP_S
-    end, busy_s, stop = start + MEASURED_S, 0.0, alkstore.StopToken()
+def busy_share(database: Database, url: str, case: str, release: str | None = None) -> float:
+    database.create("network", template=release or "installed")
+    program = [sys.executable, "-m", "bench.programs.network_worker"]
+    command = [*program, case, database.url("network"), url]
+    return float(subprocess.check_output(command, cwd=report.ROOT, env=environment_of(release)))
 
-    async def handle(job: object) -> None:
-        nonlocal busy_s
-        started = time.perf_counter()
-        await asyncio.sleep(JOB_S)
-        busy_s += max(0, min(time.perf_counter(), end) - max(started, start))
-        if started > end:
-            stop.set()
 
-    with alkstore.open(url) as store:
-        alkstore.Worker(store, {"q": handle}, concurrency=HANDLERS, stop=stop).run()
-    return busy_s / MEASURED_S / HANDLERS
+def against(release: str, database: Database, url: str, cases: list[str], rounds: int) -> str:
+    install(database, release)
+    rows = []
+    for case in cases:
+        measure = partial(busy_share, database, url, case)
+        new, old = interleave([None, release], measure, rounds).values()
+        rows.append([CASES[case], ratio(new), ratio(old), ratio(new, old)])
+    return report.table(["Share of handlers busy", "now", release, "ratio"], rows)
 
 
 def main() -> None:
-    args = options.parser(__doc__, rounds=3).parse_args()
+    parser = options.parser(__doc__, rounds=3)
+    parser.add_argument("--only", nargs="+", choices=CASES, help="only these kinds of jobs")
+    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    args = parser.parse_args()
+    cases = args.only or list(CASES)
     with temporary_databases("postgres") as (database,), distant(database.url("network")) as url:
-        database.create("installed")
-        alkstore.install(database.url("installed"))
-        shares = interleave(CASES, partial(busy_share, database, url), args.rounds)
+        install(database, None)
+        if args.against:
+            print(against(args.against, database, url, cases, args.rounds))
+            return
+        shares = interleave(cases, partial(busy_share, database, url), args.rounds)
         rows = [["Time of an enqueue without `tx`, to one `INSERT`", round_trips(url, args.rounds)]]
         for case, values in shares.items():
-            rows.append([f"Share of handlers busy: {case}", ratio(values)])
+            rows.append([f"Share of handlers busy: {CASES[case]}", ratio(values)])
         table = report.table(["", database.title], rows)
     print(text := f"{report.conditions()}. Medians of {args.rounds} rounds.\n\n{table}")
-    report.publish("network", text, to_page=True)
+    report.publish("network", text, to_page=not args.only)
