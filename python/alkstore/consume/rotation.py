@@ -27,8 +27,10 @@ _MAX_HOLD_S = 1.0  # a tenant's `next_due` may be later than the opening of the 
 _MAX_LOCKED = 8  # after this many locked tenants in a row, the lock is probably the shared limit's
 _SHARED_LOCK_S = 0.02  # the longest pause between the first claims that find a shared limit locked
 _FORGET_SHARED_S = 60.0  # after a shared limit last stopped a claim
+_TURN_GROWTH = 1.2  # after a full turn, because the limit may allow more than it did last time
 _UNLIMITED = 2**31
 _TURNS, _BY_TURN = count(), attrgetter("turn")
+_BY_JOBS, _BY_WAIT = attrgetter("jobs"), attrgetter("served_at")
 
 
 class Claimer:
@@ -62,6 +64,7 @@ class Claimer:
         self.has_later_jobs = False  # the last poll reported a `next_due` time
         self.max_batch = _UNLIMITED  # reduced after large payloads and after errors
         self.backoff_until = 0.0
+        self._allowed: float = _UNLIMITED  # the jobs that its own limit probably allows in a claim
         self._backoff = Backoff()
         self._turn_backoff = Backoff(max_s=_MAX_HOLD_S, first_s=0.002)
         self._prefetch_backoff = Backoff(max_s=1.0)
@@ -71,6 +74,11 @@ class Claimer:
         """True if the next job probably must not wait, so that a prefetch would not get it."""
         like = self if self.served_at else self.group.last or self  # tenants tend to be alike
         return like.is_limited or like.stopped_by == "capacity" or now < like._prefetch_at
+
+    def likely_jobs(self) -> int:
+        """Estimate the most jobs that a claim can get, or return 0 without a backlog."""
+        has_more = self.has_backlog or (self.is_at_limit and self.expects_jobs)
+        return int(self._allowed) if has_more else 0
 
     def bounded(self, n: int, capacity: int) -> tuple[int, int]:
         """Lower a claim's `n`. After a stop at the capacity, one job shows if prefetching works."""
@@ -89,6 +97,12 @@ class Claimer:
         self.expects_jobs |= stopped_by == "shared_limit" and self.group.refused is not None
         self.is_at_limit, self.was_listed = stopped_by == "limit", self.was_listed and not sizes
         self.has_backlog = len(sizes) == n
+        if not self.is_limited:
+            self._allowed = _UNLIMITED
+        elif sizes and self.is_at_limit:
+            self._allowed = len(sizes)
+        elif len(sizes) >= int(self._allowed):
+            self._allowed = max(self._allowed, len(sizes)) * _TURN_GROWTH
         self.empty_claim_at = None if self.expects_jobs else requested_at
         if stopped_by == "locked":  # the other transaction's commit sends no wake-up
             wait_s = self._turn_backoff.next_s()
@@ -166,6 +180,9 @@ class Group:
         return max(self._allowance, self._taken) if self.is_shared(now) else _UNLIMITED
 
     def upcoming(self, now: float, paused: Container[str]) -> Iterable[Claimer]:
+        n = min(self.allowance(now) + 1, _MAX_UPCOMING)
+        if not (self.refused or self.new or paused):
+            return self.due[:n]
         if self.refused and self.refused.queue in paused:  # it gets no poll to end the wait
             self.refused = None
         queues: Iterable[Claimer] = [self.refused] if self.refused else self.due
@@ -176,7 +193,6 @@ class Group:
             queues = chain(chain.from_iterable(zip(*lanes, strict=False)), queues)
         if paused:
             queues = (claimer for claimer in queues if claimer.queue not in paused)
-        n = min(self.allowance(now) + 1, _MAX_UPCOMING)
         return islice(dict.fromkeys(islice(queues, 2 * n)), n)  # new tenants appear twice
 
     def record_claim(self, claimer: Claimer, jobs: int, stopped_by: str | None, now: float) -> None:
@@ -240,12 +256,16 @@ class Rotation:
         """Return the next queues of each group that is not held."""
         if len(self.groups) == 1 and not paused:
             [only] = self.groups
-            if len(only.due) == 1 and only.held_until <= now:
-                return only.due.copy()
-        groups = [group for group in self.groups if group.held_until <= now]
+            if only.held_until <= now:
+                return list(only.due if len(only.due) == 1 else only.upcoming(now, paused))
+        # This runs in every round, with perhaps hundreds of queues, so it avoids a call for each.
+        groups = sorted([group for group in self.groups if group.held_until <= now], key=_BY_WAIT)
         # A group that is ahead by a batch of short jobs must not wait for as many long ones.
-        groups.sort(key=lambda g: (min(g.served_at, now - ROTATION_S), g.jobs, g.served_at))
-        return [claimer for group in groups for claimer in group.upcoming(now, paused)]
+        overdue = bisect_left(groups, now - ROTATION_S, key=_BY_WAIT)
+        claimers: list[Claimer] = []
+        for group in groups[:overdue] + sorted(groups[overdue:], key=_BY_JOBS):
+            claimers += group.upcoming(now, paused) if paused or len(group.due) > 1 else group.due
+        return claimers
 
     def record_claim(self, claimer: Claimer, n: int, jobs: int, stopped_by: str | None) -> None:
         """End a queue's turn, unless it could not use it. Call before `Claimer.record_claim`."""
