@@ -167,6 +167,7 @@ class Group:
         self.held_until = 0.0
         self._refused_at = -inf
         self._allowance = self._taken = 0  # jobs between the last two refusals, and since then
+        self._is_exhausted = False  # it was refused twice in a row, so one claim should test it
         self._locked = 0
         self._backoff = Backoff(max_s=0.1, first_s=0.002)
 
@@ -177,7 +178,9 @@ class Group:
         """Estimate how many jobs the shared limit allows at a time."""
         if self._locked >= _MAX_LOCKED:
             return 0
-        return max(self._allowance, self._taken) if self.is_shared(now) else _UNLIMITED
+        if not self.is_shared(now):
+            return _UNLIMITED
+        return 0 if self._is_exhausted and not self._taken else max(self._allowance, self._taken)
 
     def upcoming(self, now: float, paused: Container[str]) -> Iterable[Claimer]:
         n = min(self.allowance(now) + 1, _MAX_UPCOMING)
@@ -207,7 +210,8 @@ class Group:
             self._backoff.reset()
         elif not self.refused and (claimer.is_tenant or len(self.due) > 1):
             self.refused, self._refused_at = claimer, now
-            self._allowance, self._taken = self._taken, 0
+            self._is_exhausted = not self._taken
+            self._allowance, self._taken = self._taken or self._allowance, 0
 
     def wait_for_limit(self, due_s: float, now: float) -> None:
         self.hold(now + (min(due_s, _MAX_HOLD_S) if due_s > 0 else self._backoff.next_s()))

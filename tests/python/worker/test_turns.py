@@ -5,6 +5,7 @@ import time
 from collections import Counter
 from contextlib import ExitStack, contextmanager
 from types import SimpleNamespace
+from unittest.mock import Mock
 
 import psycopg
 import pytest
@@ -13,6 +14,7 @@ import alkstore
 from alkstore import Worker
 from alkstore.calls import Round
 from alkstore.calls.reserved import NOTICE_TENANT
+from alkstore.calls.rows import LIMITED, PAYLOAD, QUEUE
 from alkstore.consume import claimers
 from alkstore.consume.claimers import Claimers
 from alkstore.consume.notices import takes_notices
@@ -247,3 +249,66 @@ def test_a_refused_tenant_that_an_executor_pauses_does_not_hold_the_others(local
     reply = ([], {first.queue: "shared_limit"}, {})
     state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, Round({}))
     assert state.rotation.upcoming(time.monotonic(), {first.queue}) == [second]
+
+
+class Simulation:
+    """Rounds of 50 free handlers for endless backlogs, whose jobs all finish between rounds."""
+
+    def __init__(self, store, queues, tenants=0):
+        self.state = Claimers(store, queues, Wakeup(), "w", LONG_S, with_tenants=True)
+        for claimer in self.state.by_queue.values():
+            claimer.subscription = Mock()
+        listed = [self.state._claimer(f"q/tenant={n}") for n in range(tenants)]
+        self.state._record_listing(listed, time.monotonic())
+
+    def run(self, rounds, limit):
+        """Return the number of claims, and that of jobs by queue."""
+        claims, jobs = [], Counter()
+
+        def run_round(work):
+            rows = []
+            for queue, (n, _) in work.wanted.items():
+                claims.append(queue)
+                rows += [{QUEUE: queue, PAYLOAD: "1", LIMITED: True}] * min(n, limit)
+            jobs.update(row[QUEUE] for row in rows)
+            return rows, {q: "limit" for q, (n, _) in work.wanted.items() if n > limit}, {}
+
+        for _ in range(rounds):
+            shares = divide(50, 50, self.state.due(), 100_000)
+            self.state.request(SimpleNamespace(run_round=run_round), shares, Round({}))
+        return len(claims), jobs
+
+
+@pytest.mark.parametrize(("queues", "tenants"), [(["q"], 99), ([f"q{n}" for n in range(100)], 0)])
+def test_limited_queues_fill_a_round_and_follow_a_raised_limit(local, queues, tenants):
+    simulation = Simulation(local, queues, tenants)
+    for limit in (2, 6):
+        simulation.run(200, limit)
+        claims, jobs = simulation.run(200, limit)
+        assert jobs.total() >= 200 * 40
+        assert jobs.total() >= 0.85 * limit * claims
+        assert len(jobs) == 100
+        assert min(jobs.values()) >= 0.75 * max(jobs.values())
+
+
+def test_a_round_makes_no_call_for_each_queue_that_waits_for_its_turn(local):
+    def calls(queues):
+        simulation, events = Simulation(local, [f"q{n}" for n in range(queues)]), Counter()
+        simulation.run(1, limit=3)
+        with ExitStack() as stack:
+            stack.callback(sys.setprofile, sys.getprofile())
+            sys.setprofile(lambda frame, event, argument: events.update([event]))
+            divide(5, 5, simulation.state.due(), 0)
+        return events["call"]
+
+    assert calls(500) < 250
+
+
+def test_an_exhausted_shared_limit_is_tested_with_one_claim_and_then_filled_at_once(local):
+    state = Simulation(local, ["q"], 30).state
+    tenant, now, offered = state._claimer("q/tenant=0"), time.monotonic(), []
+    for jobs in (10, 0, 0, 1):
+        tenant.group.record_claim(tenant, jobs, None if jobs else "shared_limit", now)
+        state.recheck(tenant.queue)
+        offered.append(len(state.due()))
+    assert offered[1:] == [11, 1, 11]
