@@ -284,7 +284,7 @@ class Claimers:
         first, because even an empty claim takes the write lock.
         """
         avoids_write = session.calls.SINGLE_WRITER and not will_write
-        if len(due) == 1 and due[0].expects_jobs and not (avoids_write or due[0].group.refused):
+        if not (avoids_write or [c for c in due if not c.expects_jobs or c.group.refused]):
             return list(due)
         now = time.monotonic()
         if avoids_write:
