@@ -11,10 +11,13 @@ from datetime import datetime
 from functools import partial
 from threading import Lock
 from traceback import format_exception
+from types import FunctionType
 from typing import Any, cast
 
+from django.conf import settings
 from django.db import connections
-from django.utils import timezone
+from django.utils import timezone, translation
+from django.utils.log import RequireDebugTrue
 
 from ..calls.reserved import TASK_KEY
 from ..calls.status import json_value
@@ -25,6 +28,7 @@ from ..taskcore.execution.attempts import _current_job
 from ..taskcore.execution.results import AttemptResult
 from ..taskcore.execution.steps import Steps
 from ..worker.interrupted import JobInterrupted
+from ..worker.loggers import escape_record, is_not_duplicate
 from ..worker.outcomes import (
     Outcome,
     is_final_error,
@@ -35,7 +39,7 @@ from ..worker.outcomes import (
 from .connections import driver_status, overwrite
 from .database import alias
 from .declarations import declared_middleware
-from .execution import call_task, default_locale, running_result
+from .execution import backend_class, call_task, default_locale, running_result
 from .framework import TaskError, TaskResult, TaskResultStatus, normalize_json
 from .history import covers
 from .inline import savepoints
@@ -43,16 +47,24 @@ from .job_store import join_transactions
 from .lifespans import using_lifespan_loop
 from .middleware import run_inside
 from .return_values import ReturnValue
-from .signals import has_finished_receivers, send_finished, send_started
+from .signals import LOG_FILTERS, has_finished_receivers, is_received, send_finished, send_started
 
 _reporting = Lock()
+_framework_log = logging.getLogger(TaskResult.__module__.removesuffix(".base"))
+_OWN_FILTERS = [*LOG_FILTERS, escape_record]
 
 
 def execute(task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
     """Make one attempt. `function` takes the task's arguments and runs it to the end."""
     join_transactions(job)
-    with default_locale(), using_lifespan_loop():
-        _DjangoSteps(task, job, function).run(job)
+    with using_lifespan_loop():
+        if job._is_in_test:
+            with default_locale():
+                _DjangoSteps(task, job, function).run(job)
+        else:  # a worker discards the job's context, so there is nothing to restore
+            translation.deactivate()
+            timezone.deactivate()
+            _DjangoSteps(task, job, function).run(job)
 
 
 class _DjangoSteps(Steps):
@@ -68,7 +80,7 @@ class _DjangoSteps(Steps):
             declared_middleware(),
             getattr(task, "retry_on", None),
             partial(ReturnValue, task),
-            on_start=partial(send_started, type(task.get_backend()), self._result),
+            on_start=partial(_start, backend_class(task), self._result),
         )
 
     def _call_in_middleware(self, job: JobHandle[Any], result: AttemptResult | None) -> None:
@@ -93,6 +105,11 @@ class _DjangoSteps(Steps):
             finish_attempt(job, self._result, error)
 
 
+def _start(sender: type, result: TaskResult) -> None:
+    if _is_log_read() or is_received("task_started", sender):
+        send_started(sender, result)
+
+
 def _finish_in_test(*arguments: Any) -> None:
     # The savepoints keep a receiver's failed query from breaking the caller's transaction.
     with savepoints(), using_lifespan_loop():
@@ -110,7 +127,7 @@ def finish_attempt(
     Receivers expect the task's thread and context, so a handler calls this before it returns, and
     has no concluded `outcome` yet.
     """
-    state, sender = job._state, type(result.task.get_backend())
+    state, sender = job._state, backend_class(result.task)
     with _reporting:
         if state.is_reported:
             return
@@ -118,12 +135,14 @@ def finish_attempt(
     has_receivers = has_finished_receivers(sender)
     if state.result_text and (job._result is None or job._result.late_error):
         overwrite(result, _return_value=json_value(state.result_text))
-    outcome = outcome or _own_outcome(job, error, has_receivers)
-    if outcome.call == "ack":
+    if error is not None or has_receivers or job._settled_by or job._was_rejected:
+        outcome = outcome or _own_outcome(job, error, has_receivers)
+    if outcome is None or outcome.call == "ack":
         with suppress(Exception):  # receivers also get a value that is not valid JSON
             overwrite(result, _return_value=normalize_json(result._return_value))
         overwrite(result, status=TaskResultStatus.SUCCESSFUL, finished_at=timezone.now())
-        send_finished(sender, result)
+        if has_receivers or _is_log_read():
+            send_finished(sender, result)
     elif outcome.call == "release" and isinstance(error, Snooze | None):
         return  # the task has neither failed nor finished
     elif outcome.is_lost and has_receivers and _gets_notice(job):
@@ -135,6 +154,35 @@ def finish_attempt(
         if error is None:
             error = (Fail if outcome.call == "fail" else Retry)(state.error or outcome.error or "")
         finish_failed(result, error, logging.INFO if _is_deliberate(job, error) else logging.ERROR)
+
+
+def _is_log_read() -> bool:
+    """False if every handler would drop the framework's messages about a start and a success.
+
+    Creating them is a third of an empty task's cost. Handlers can be added at any time.
+    """
+    if not _framework_log.isEnabledFor(logging.INFO):
+        return False
+    # Error reporters such as Sentry replace this method instead of adding a handler.
+    call = type(_framework_log).callHandlers
+    is_patched = type(call) is not FunctionType or call.__globals__ is not vars(logging)
+    if is_patched or _framework_log.filters != _OWN_FILTERS:
+        return True
+    logger: logging.Logger | None = _framework_log
+    while logger:
+        if not all(map(_drops_duplicates, logger.handlers)):
+            return True
+        logger = logger.parent if logger.propagate else None
+    return False
+
+
+def _drops_duplicates(handler: logging.Handler) -> bool:
+    """True for the worker's default handler, and for Django's unless DEBUG is on."""
+    return (
+        is_not_duplicate in handler.filters
+        or handler.level > logging.INFO
+        or (RequireDebugTrue in map(type, handler.filters) and not settings.DEBUG)
+    )
 
 
 def _own_outcome(job: JobHandle[Any], error: BaseException | None, sends: bool) -> Outcome:
@@ -222,4 +270,4 @@ def finish_failed(
         raise error
     except BaseException:  # receivers read the exception from sys.exc_info()
         error.with_traceback(traceback or error.__traceback__)
-        send_finished(type(result.task.get_backend()), result, level, is_logged=at is None)
+        send_finished(backend_class(result.task), result, level, is_logged=at is None)

@@ -156,18 +156,23 @@ def errors_by_code(vendor: str, tx: object) -> AbstractContextManager[None]:
 def for_task(own: Any) -> Iterator[None]:
     """Run a task. `own` is this thread's connection to the database that holds alkstore."""
     # A transaction that is already open belongs to the caller, such as a TestCase.
-    callers = [connection for connection in _connected() if connection.in_atomic_block]
+    callers = []
     for connection in _connected():
-        if connection not in callers:
+        if connection.in_atomic_block:
+            callers.append(connection)
+        else:
             connection.close_if_unusable_or_obsolete()
             # The call above has made a health check due. CONN_HEALTH_CHECKS would only enable it
             # for connections that are opened later.
             overwrite(connection, health_check_enabled=True)
     _enable_pool_checks()
+    connect = own.connect
+    if own.vendor == POSTGRES:
+        own.connect = partial(_connect_with_retries, own, connect)
     try:
-        with _waiting_for_server(own):
-            yield
+        yield
     finally:
+        own.connect = connect
         for connection in _connected():
             if connection not in callers:
                 with suppress(Exception):  # a failed cleanup must not run the task again
@@ -215,22 +220,11 @@ def _check_pooled(pool: Any, connection: Any) -> None:
         raise
 
 
-@contextmanager
-def _waiting_for_server(connection: Any) -> Iterator[None]:
+def _connect_with_retries(connection: Any, connect: Callable[[], None]) -> None:
     """Retry failed attempts to connect, so that a restart of the server does not fail the task.
 
     This is only for alkstore's database, without which the worker cannot make progress anyway.
     """
-    connect = connection.connect
-    if connection.vendor == POSTGRES:
-        overwrite(connection, connect=partial(_connect_with_retries, connection, connect))
-    try:
-        yield
-    finally:
-        overwrite(connection, connect=connect)
-
-
-def _connect_with_retries(connection: Any, connect: Callable[[], None]) -> None:
     deadline, backoff = time.monotonic() + _CONNECT_TIMEOUT_S, Backoff()
     while True:
         try:

@@ -134,7 +134,8 @@ def _lifespan(imported: Any) -> Callable[[], Any]:
 
 
 def _imported(setting: str, convert: Callable[[Any], Any]) -> tuple[Any, ...]:
-    paths = getattr(settings, setting, ())
+    if (paths := getattr(settings, setting, ())) == ():
+        return ()
     if not isinstance(paths, list | tuple) or not all(isinstance(each, str) for each in paths):
         raise ImproperlyConfigured(
             f"{setting} must be a list of dotted paths, not {short_repr(paths)}"

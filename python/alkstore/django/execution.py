@@ -6,6 +6,7 @@ from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import fields
 from datetime import datetime
+from functools import cache
 from typing import Any, TypeVar, cast
 
 from django.conf import settings
@@ -35,17 +36,24 @@ from .framework import (
 
 T = TypeVar("T")
 
+_backend_classes: dict[str, type] = {}  # by dotted path
 
-def find_task(job: JobHandle[Any]) -> Any:
-    """Return the task as enqueued. Raises Snooze or Retry if unknown."""
-    name = job.payload[TASK_KEY]
+
+def find_task(name: str, job: JobHandle[Any]) -> Any:
+    """Return the task as declared. Raises Snooze or Retry if unknown."""
     try:
         declared = declared_task(name)
     except Exception as error:
         raise unknown_task(job, name, f"the worker cannot import it ({error})") from error
     if not is_task(declared):
         raise unknown_task(job, name, "it is not declared with @task")
-    return enqueued_task(declared, job)
+    return declared
+
+
+def job_options(job: JobHandle[Any]) -> tuple[object, ...]:
+    """Return everything that `enqueued_task` reads from a job, as a cache key."""
+    backend = repr(job.payload.get(BACKEND_KEY))  # it can be any JSON value
+    return job.queue, job.priority, job.serial_key, job.max_attempts, backend
 
 
 def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
@@ -71,9 +79,22 @@ def enqueued_task(declared: Any, job: JobHandle[Any] | JobRecord) -> Any:
 def copy_task(task: T, **changes: Any) -> T:
     """Return a copy without validating it. Fields that its class does not have are ignored."""
     copy: T = object.__new__(type(task))
-    for field in fields(cast(Any, task)):
-        object.__setattr__(copy, field.name, changes.get(field.name, getattr(task, field.name)))
+    for name in _field_names(cast(Any, type(task))):
+        object.__setattr__(copy, name, changes[name] if name in changes else getattr(task, name))
     return copy
+
+
+@cache
+def _field_names(task_class: Any) -> list[str]:
+    return [field.name for field in fields(task_class)]
+
+
+def backend_class(task: Any) -> type:
+    """Each job has a new context, in which `get_backend()` would construct the backend again."""
+    path = task_backends.settings.get(task.backend, {}).get("BACKEND")
+    if path not in _backend_classes:
+        _backend_classes[path] = type(task.get_backend())
+    return _backend_classes[path]
 
 
 def call_task(
@@ -96,22 +117,25 @@ def call_task(
 def running_result(
     task: Any, job: JobHandle[Any] | JobRecord, started_at: datetime | None = None
 ) -> TaskResult:
-    """Describe the job's latest attempt, which by default started with its claim."""
+    """Describe the latest attempt of an `enqueued_task`. By default it started with its claim."""
     args, kwargs = job.payload.get(ARGS_KEY) or [], job.payload.get(KWARGS_KEY) or {}
-    result = new_result(task, task.backend, args, kwargs)
     started_at = started_at or django_time(job.claimed_at)
     attempts = job.attempts - job.released if isinstance(job, JobRecord) else job.counted_attempt
-    overwrite(  # in place, as Django's own backends do
-        result,
+    return TaskResult(
+        task=task,
         id=str(job.id),
         status=TaskResultStatus.RUNNING,
         enqueued_at=django_time(job.created_at),
         started_at=started_at,
+        finished_at=None,
         last_attempted_at=started_at,
+        args=args,
+        kwargs=kwargs,
+        backend=task.backend,
+        errors=[],
         # Django derives the attempt number from the length of this list.
         worker_ids=[job.worker_id or ""] * attempts,
     )
-    return result
 
 
 def django_time(time: datetime | None) -> datetime | None:

@@ -28,7 +28,7 @@ from .attempts import execute
 from .connections import for_task
 from .database import alias
 from .declarations import declared_lifespans, declared_middleware
-from .execution import find_task
+from .execution import enqueued_task, find_task, job_options
 from .loops import to_sync
 from .middleware import awaited_methods
 from .producer import name_of
@@ -36,6 +36,8 @@ from .sqlite3.pool import reuse_connections
 from .unfinished import execute_hook, report_notice
 
 _Execute = Callable[[JobHandle[Any], Callable[..., Any]], None]  # runs a task or the hook
+
+_MAX_ROUTES = 1024  # each tenant and serial key has its own
 
 # The worker limits the concurrency. Threads are reused so that their connections can persist.
 _threads = ThreadPoolExecutor(sys.maxsize, "async task")
@@ -50,6 +52,7 @@ def router(
     """
     handlers: Any = (_run, _run_async) if report else (_run_directly, _await_directly)
     run, run_async = map(Route, handlers)  # jobs get copies, which cost much less
+    routes: dict[object, tuple[Any, Route]] = {}  # each with the declared task that it runs
 
     def notice_route(job: JobHandle[Any]) -> Route:
         if job.queue == SIGNAL_QUEUE and settings.hook is None:
@@ -59,7 +62,17 @@ def router(
         return Route(partial(chosen.handler, execute_hook, hook))._named("(on_dead)", log_hook)
 
     def task_route(name: str, job: JobHandle[Any]) -> Route:
-        task = find_task(job)
+        declared = find_task(name, job)
+        if not report:  # a test may change the settings between jobs
+            return new_route(enqueued_task(declared, job))
+        cached = routes.get(key := (name, job_options(job)))
+        if cached is None or cached[0] is not declared:
+            if len(routes) >= _MAX_ROUTES:
+                routes.clear()
+            cached = routes[key] = declared, new_route(enqueued_task(declared, job))
+        return cached[1]
+
+    def new_route(task: Any) -> Route:
         if inspect.iscoroutinefunction(task.func) or wraps_async(task.func):
             chosen, function = run_async, task.func
         else:  # in a child process, the loop of the lifespans runs only during async handlers

@@ -15,7 +15,7 @@ from ..taskcore.execution.attempts import log, running_job
 from . import framework
 from .backport import outdated_version
 
-_LOGGING_MODULES = ("django.tasks.signals", "django_tasks.signals")
+_BUILT_IN_MODULES = ("django.tasks.signals", "django_tasks.signals", "alkstore.django.immediate")
 
 # The ID of the result that task_finished is being sent for, the log level of its failure, and
 # whether the worker logs this ending too.
@@ -56,8 +56,13 @@ def send_finished(
 
 
 def has_finished_receivers(sender: type) -> bool:
-    """True if task_finished has a receiver other than the framework's logging."""
-    return any(_own_receivers(signal, sender) for signal in _signals("task_finished", sender))
+    return is_received("task_finished", sender)
+
+
+def is_received(name: str, sender: type) -> bool:
+    """True if a signal has a receiver other than the framework's logging."""
+    signal, *others = _signals(name, sender)
+    return bool(others or _own_receivers(signal, sender))
 
 
 def _signals(name: str, sender: type) -> list[Any]:
@@ -89,8 +94,7 @@ def _own_receivers(signal: Any, sender: type) -> list[Any]:
     return [
         receiver
         for receiver in (*sync, *not_sync)
-        if getattr(receiver, "__module__", None)
-        not in (*_LOGGING_MODULES, "alkstore.django.immediate")
+        if getattr(receiver, "__module__", None) not in _BUILT_IN_MODULES
     ]
 
 
@@ -122,6 +126,8 @@ def _mark_duplicate(record: logging.LogRecord) -> bool:
     return True
 
 
+LOG_FILTERS = (_adjust_failure, _mark_duplicate)
+
 for _name in ("django.tasks", "django_tasks"):
-    logging.getLogger(_name).addFilter(_adjust_failure)
-    logging.getLogger(_name).addFilter(_mark_duplicate)
+    for _filter in LOG_FILTERS:
+        logging.getLogger(_name).addFilter(_filter)

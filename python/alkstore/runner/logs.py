@@ -6,7 +6,7 @@ import logging
 import time
 from functools import cache
 
-from ..worker.loggers import enable_loggers, escape_record
+from ..worker.loggers import enable_loggers, escape_record, is_not_duplicate
 
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
 FORMAT_WITHOUT_LEVEL = "%(asctime)s %(message)s"
@@ -26,7 +26,7 @@ def configure_logging(level: str | None, line_format: str = _FORMAT) -> None:
     if not root.handlers:
         handler = StreamHandler(line_format)
         handler.addFilter(_has_no_other_handler)
-        handler.addFilter(lambda record: not hasattr(record, "_alkstore_duplicate"))  # from Django
+        handler.addFilter(is_not_duplicate)
         logging.basicConfig(level=(level or "info").upper(), handlers=[handler])
 
 

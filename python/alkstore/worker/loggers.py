@@ -56,6 +56,11 @@ def _replace_message(record: logging.LogRecord, message: str) -> None:
         record.msg, record.args = message, ()
 
 
+def is_not_duplicate(record: logging.LogRecord) -> bool:
+    """A log filter that drops those messages of Django that repeat the worker's own."""
+    return not hasattr(record, "_alkstore_duplicate")
+
+
 def enable_loggers() -> None:
     """Undo `dictConfig` and `fileConfig`, which by default disable every existing logger."""
     for name, logger in logging.root.manager.loggerDict.copy().items():

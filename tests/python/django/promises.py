@@ -21,7 +21,7 @@ from shop.tasks import confirm
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, RawJson, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.execution import find_task
+from alkstore.django.execution import enqueued_task, find_task
 from alkstore.django.tasks import Cron, current_job, declared_settings, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued
@@ -555,7 +555,8 @@ class HistoryHookAndDebounce(TestCase):
 
     def test_the_task_of_a_debounced_job_can_be_debounced_again(self):
         send.using(unique_key="ada", debounce_s=0).enqueue("a")
-        running = find_task(store.queue("emails").claim_one("w"))
+        job = store.queue("emails").claim_one("w")
+        running = enqueued_task(find_task(job.payload["task"], job), job)
         assert running.using(unique_key="ada", debounce_s=0).enqueue("b").id
 
     def test_a_debounced_task_runs_once_with_the_last_arguments(self):

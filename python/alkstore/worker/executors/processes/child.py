@@ -9,7 +9,6 @@ import mmap
 import multiprocessing
 import os
 import pickle
-import selectors
 import socket
 import sys
 import threading
@@ -76,12 +75,15 @@ log = logging.getLogger("alkstore")
 class _CollectingReader(socket.SocketIO):
     """Collects garbage while the child is idle, because the worker may be waiting for its lock."""
 
+    def __init__(self, connection: socket.socket) -> None:
+        super().__init__(connection, "rb")
+        self._poll = system.new_poll()
+        self._poll.register(connection, system.READABLE)
+
     def readinto(self, buffer: Any) -> int | None:
         while leaks.collector.is_needed:
-            with getattr(selectors, "PollSelector", selectors.SelectSelector)() as selector:
-                selector.register(self, selectors.EVENT_READ)
-                if selector.select(max(leaks.WAIT_S, leaks.collector.due_in_s())):
-                    break
+            if self._poll.poll(1000 * max(leaks.WAIT_S, leaks.collector.due_in_s())):
+                break
             leaks.collector.collect()
         return super().readinto(buffer)
 
@@ -95,7 +97,7 @@ class _Channel:
         self._interruptions = interruptions
         self._socket = connection
         self._socket.set_inheritable(False)
-        self._reader = io.BufferedReader(_CollectingReader(connection, "rb"))
+        self._reader = io.BufferedReader(_CollectingReader(connection))
         self._lock = threading.RLock()
         self._pid = os.getpid()
 
