@@ -25,6 +25,9 @@ MAX_RESULT_BYTES = 1_048_576  # as in SQL, whose refusal would abort the task's 
 
 _PAYLOADS_PER_CALL = 500
 
+# json.dumps with options would build a new encoder on every call.
+_encoder = json.JSONEncoder(ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+
 _TOO_LATE = (
     "a value that a task returns after its own ack has committed is not kept: pass it "
     "as ack(result=...), or call current_job().set_result() before continue_with()"
@@ -122,7 +125,7 @@ def _always_returns_value(function: Any) -> bool:
 
 
 def _to_json(value: Any) -> str:
-    text = json.dumps(value, ensure_ascii=False, allow_nan=False, separators=(",", ":"))
+    text = _encoder.encode(value)
     return text if is_storable(text) else json.dumps(value)
 
 
