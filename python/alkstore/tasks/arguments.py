@@ -126,9 +126,14 @@ class Parameters:
         """
         if payload is None or self._has_decimal:
             payload, _ = _decode_exactly(payload_text.lstrip())
-        return self._convert(
-            _Codec.restore, payload.get(ARGS_KEY) or [], payload.get(KWARGS_KEY) or {}
-        )
+        args, kwargs = payload.get(ARGS_KEY) or (), payload.get(KWARGS_KEY)
+        if not kwargs and len(args) <= _MAX_CACHED_ARGUMENTS:  # usually an ID or two
+            for position, _, codec in self._cached_bind(len(args)):
+                if not is_plain(args[position], codec.scalar_types):  # type: ignore[index]
+                    break
+            else:
+                return [*args], {}
+        return self._convert(_Codec.restore, args, kwargs or {})
 
     @cached_property
     def _has_decimal(self) -> bool:

@@ -70,7 +70,7 @@ def name_in(payload: Any) -> str:
             f'"task", not {found}'
         )
     for key, kind, json_kind in _OPTIONAL_KEYS:
-        if (value := payload.get(key)) is not None and not isinstance(value, kind):
+        if key in payload and not isinstance(value := payload[key], kind) and value is not None:
             raise InvalidPayload(
                 f'invalid_payload: "{key}" of task {short_repr(name)} must be a JSON '
                 f"{json_kind}, not {type(value).__name__}"

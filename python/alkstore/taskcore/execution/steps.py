@@ -120,6 +120,8 @@ class Steps:
 
 def log_attempt(name: str, outcome: Outcome, failure: Failure | None = None) -> None:
     """Log the end of an attempt once: with its `failure`, or else when it has been concluded."""
+    if outcome.call == "ack" and not failure and not log.isEnabledFor(logging.INFO):
+        return
     claimed, level = outcome.claimed, logging.INFO
     job, (kind, is_requested) = claimed.job, outcome.raised or (None, False)
     if failure and failure.is_dead:
