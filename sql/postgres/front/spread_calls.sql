@@ -131,7 +131,7 @@ FROM (VALUES
   ('{next_due}', 'is_everywhere(queue)', format(:'visit', 's', 'answer := least(answer, %s)')),
   -- Each shard gets the whole batch, and rejects the jobs of the others.
   ('{ack_batch}', 'is_everywhere(queue)', 'answer := (SELECT sum(%s) FROM alkstore_front.job_shards(queue, job_ids) shard)'),
-  ('{settle_batch}', 'is_everywhere(queue)', $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
+  ('{settle_batch,ack_with_results}', 'is_everywhere(queue)', $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
     FROM alkstore_front.job_shards(queue, job_ids) shard, %s WITH ORDINALITY r
     WHERE alkstore_front.job_shard(queue, r.job_id) = shard ORDER BY r.ordinality$$)
 ) c (names, test, statements), unnest(c.names) name \gset

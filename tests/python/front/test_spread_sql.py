@@ -221,6 +221,9 @@ def test_notices_are_claimed_and_settled_on_every_shard(select: Select, notices:
     results = select(f"job_id, result FROM settle_batch({claims}, ARRAY{['heartbeat'] * 3})")
     assert results == list(zip(ids, ["accepted", "rejected", "accepted"], strict=True))
     assert select(f"ack_batch({claims})") == [(2,)]
+    select(f"set_history('{notices}', 60)")
+    results = select(f"job_id, result FROM ack_with_results({claims}, '{{7, 8, 9}}')")
+    assert sorted(results) == [(job_id, "rejected") for job_id in sorted(ids)]
 
 
 @pytest.mark.parametrize("down", [0, 1])

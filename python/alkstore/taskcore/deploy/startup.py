@@ -191,7 +191,7 @@ class Startup:
 
         claiming = [self._claim_call, "settle_batch"]
         if self.application.settings.results:
-            claiming += ["set_result", "queue_settings"]
+            claiming += ["set_result", "ack_with_results", "queue_settings"]
         if not role.may(*claiming):
             problems["worker"] = f"cannot run jobs: {role.denial(claiming)}"
         elif unread:
