@@ -19,6 +19,7 @@ AS $$ SELECT pg_relation_size('alkstore._queue_setting'::regclass, 'main') > 0 $
 
 CREATE OR REPLACE FUNCTION alkstore.set_history(queue text, keep_s bigint DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -47,6 +48,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.set_dead_notice(queue text, notice_queue text DEFAULT NULL) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);

@@ -31,6 +31,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION alkstore.resume(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);

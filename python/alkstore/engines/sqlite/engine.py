@@ -11,11 +11,12 @@ import sqlite3
 import threading
 import time
 from collections.abc import Iterator
-from contextlib import AbstractContextManager, closing, contextmanager, nullcontext
+from contextlib import AbstractContextManager, closing, contextmanager, nullcontext, suppress
 from typing import Any, TypeVar
 from weakref import WeakSet
 
 from ...calls import Call, Round, RoundResult, Rows, sqlite
+from ...calls.reserved import RESERVED_PREFIX
 from ...errors import AlkstoreError, Busy, StoreClosed, Unavailable
 from ..adapters import SQLITE, execute_on, execute_on_async, sqlite_rows
 from ..inspection import Inspection, check_version, missing_objects
@@ -38,6 +39,21 @@ _BUSY_HANDLER_MS = 20
 # Without a limit the WAL keeps the largest size it ever had. This is twice the size at which it is
 # checkpointed, so that it is not truncated and extended again in normal operation.
 _WAL_LIMIT_BYTES = 32 * 2**20
+
+
+def _correct_statistics(connection: Connection) -> None:
+    """Record two rows for each of alkstore's tables in which ANALYZE found only one.
+
+    SQLite scans such a table even in a join on its primary key, however large it has become, and
+    no hint prevents that. A connection reads the statistics when it opens.
+    """
+    has_one_row = f"tbl GLOB '{RESERVED_PREFIX}*' AND CAST(stat AS INTEGER) = 1"
+    with suppress(sqlite3.OperationalError):  # the file has no statistics, or cannot be written now
+        if connection.execute(f"SELECT 1 FROM sqlite_stat1 WHERE {has_one_row}").fetchall():
+            connection.execute(
+                f"UPDATE sqlite_stat1 SET stat = '2' || substr(stat, 2) WHERE {has_one_row}"
+            )
+            connection.execute("ANALYZE sqlite_schema")  # reloads the statistics
 
 
 class SqliteSession(Session):
@@ -80,6 +96,7 @@ class SqliteSession(Session):
                 check_version(state.version)
             wait_ms = min(int(self._busy_timeout_s * 1000), _BUSY_HANDLER_MS)
             connection.execute(f"PRAGMA busy_timeout = {wait_ms}")
+            _correct_statistics(connection)
             self._generation += 1
             return connection
 
