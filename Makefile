@@ -282,6 +282,7 @@ test-docker:
 
 # Takes twenty minutes and needs an idle machine. Rewrites the results in docs/performance.md.
 compare: venv
+	$(PY) $(INSTALL_PACKAGES) --optional redis
 	$(PY) -m bench compare $(OPTIONS)
 
 # Takes half an hour and needs an idle machine. Rewrites its table in docs/performance.md.

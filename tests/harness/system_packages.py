@@ -71,6 +71,8 @@ def missing_packages(dependency: str) -> list[str]:
             return packages
         case "valgrind":
             return [] if shutil.which("valgrind") else ["valgrind"]
+        case "redis":
+            return [] if shutil.which("redis-cli") else ["redis-tools"]
         case "pgbouncer":
             return [] if pgbouncer.program() else ["pgbouncer"]
         case "chromium":

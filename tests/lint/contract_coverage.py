@@ -50,6 +50,10 @@ POSTGRES_ONLY_TITLES = {
         "[active-tenants] n is at least 1",
         "[active-tenants] the queue is required",
     },
+    "SQLite's tables keep no dead rows for a listing to pass": {
+        "[active-tenants] the bitmap scan lists the tenants with due jobs in byte order",
+        "[active-tenants] the bitmap scan sets aside the tenants that have only expired jobs",
+    },
     "on SQLite, a query of a view can omit the queue": {
         "[tenant] the name __alkstore_any finds the job, batch and history of any tenant"
     },
