@@ -161,6 +161,25 @@ def test_a_worker_with_a_backlog_requests_no_notifications(store, work, sql, mon
         until(lambda: job_id in gate.begun and sql(IS_REQUESTED))
 
 
+def test_a_backlog_under_a_shared_limit_mutes_the_base_queue_too(store, work, sql, monkeypatch):
+    monkeypatch.setattr(notifier, "_IS_NOTIFY_CONTENDED", b"SELECT false")
+    monkeypatch.setattr(notifier, "_UNMUTE_AFTER_S", LONG_S)
+    queue, payloads = store.queue("q"), []
+    is_requested = "SELECT alkstore._wake_requested('q') IS TRUE"
+    queue.set_shared_limit(concurrency=5)
+    queue.tenant("a").enqueue("tenant")
+
+    def handle(job):
+        payloads.append(job.payload)
+        if "base" not in payloads:
+            queue.tenant("a").enqueue("tenant")
+
+    with work(handle):
+        until(lambda: not sql(IS_REQUESTED) and not sql(is_requested))
+        queue.enqueue("base")
+        until(lambda: "base" in payloads and sql(is_requested))
+
+
 def test_notifications_give_no_extra_turns_under_a_shared_limit(store, work, sql):
     queue, order = store.queue("q"), []
     sql("SELECT alkstore.set_shared_limit('q', 1)")

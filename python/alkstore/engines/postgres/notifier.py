@@ -12,7 +12,8 @@ queue up, the notifier mutes its busy queues, which withdraws the request, and w
 on a timer.
 
 A busy prefix of tenants is also muted while its workers have a backlog. With limits or serial keys,
-each of their own acks would notify, and their regular listings find the other tenants.
+each of their own acks would notify, and their regular listings find the other tenants. Under a
+shared limit those acks notify the base queue too, which is then muted and woken on the timer.
 """
 
 from __future__ import annotations
@@ -140,8 +141,10 @@ class _Channels:
             self._wanted, self._muted = wanted, set(wanted - self._requested)
         quiet = []
         for queue in self._muted:
-            if queue in self._channels and self._notifier.has_backlog(queue):
+            if queue in self._channels and self._has_backlog(queue):
                 self._notified_at.pop(queue, None)  # unmute it as soon as the backlog ends
+                if not queue.endswith(TENANT_MARK):
+                    self._notifier.wake(queue)
                 continue
             if now < self._notified_at.get(queue, -inf) + _UNMUTE_AFTER_S:
                 self._notifier.wake(queue)
@@ -247,13 +250,18 @@ class _Channels:
         if busy and self._connection.execute(_IS_NOTIFY_CONTENDED).fetchone() == (True,):
             self._mute(busy)
         else:
-            self._mute(set(filter(self._notifier.has_backlog, busy)))
+            self._mute(set(filter(self._has_backlog, busy)))
         if self._older_xids:
             still_open = self._older_xids & self._in_progress_xids()
             if still_open != self._older_xids:
                 for queue in self._requested:
                     self._notifier.wake(queue)
             self._older_xids = still_open
+
+    def _has_backlog(self, queue: str) -> bool:
+        """True for a prefix with a backlog, and for its base queue once the prefix is muted."""
+        prefix = queue + TENANT_MARK
+        return self._notifier.has_backlog(prefix if prefix in self._muted else queue)
 
     def _in_progress_xids(self) -> set[str]:
         return {xid for (xid,) in self._connection.execute(_IN_PROGRESS_XIDS)}
