@@ -162,6 +162,8 @@ COMMENT ON TYPE alkstore.stream_event IS 'An event, as returned by `read_stream`
 
 CREATE FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -172,7 +174,7 @@ BEGIN
   owner := alkstore._check_name('owner', owner);
   ttl_s := alkstore._check_ttl(ttl_s);
   -- Check the holder first. The upsert locks the row even if it does not update it, which would block the holder's renewal.
-  SELECT l.owner INTO holder FROM alkstore._lock l WHERE l.name = _acquire_lock.name AND l.expires_at >= alkstore._now();
+  SELECT l.owner INTO holder FROM alkstore._lock l WHERE l.name = _acquire_lock.name AND (l.expires_at >= alkstore._now()) IS TRUE;
   IF holder <> owner THEN
     RETURN false;
   END IF;
@@ -230,7 +232,7 @@ BEGIN
       WHERE k.queue = _add_keyed.queue AND k.unique_key = _add_keyed.unique_key
       LIMIT 1);  -- an old snapshot may show several, and locking an outdated one then raises a serialization failure
     judged_at := alkstore._now();  -- the twin may have expired during the wait
-    PERFORM FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND j.expires_at < judged_at FOR UPDATE;
+    PERFORM FROM alkstore._job j WHERE j.id = twin AND j.attempts = 0 AND (j.expires_at < judged_at) IS TRUE FOR UPDATE;
     IF FOUND THEN
       PERFORM alkstore._bury(ARRAY[twin], 'expired', judged_at);
       CONTINUE;
@@ -384,6 +386,8 @@ DECLARE
   asked bigint := wanted;
   shared alkstore._queue_limit%ROWTYPE;
   own alkstore._queue_limit%ROWTYPE;
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  is_current boolean;
   free record;
 BEGIN
   -- These checks are shortcuts, as in _admit. They keep a claim that can take nothing from holding up all other tenants.
@@ -409,11 +413,27 @@ BEGIN
     RETURN;
   END IF;
 
-  IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
-    limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+  -- A tenant's row is usually up to date. Then _admit would only repeat the checks above before it calls _allowance.
+  IF queue <> base AND limit_row IS NOT NULL AND pg_try_advisory_xact_lock(alkstore._limit_key(queue)) THEN
+    SELECT * INTO own FROM alkstore._queue_limit q WHERE q.ctid = limit_row;
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = base || '/tenant=';
+    is_current := own.queue = queue AND NOT alkstore._is_outdated(own, of_prefix);
   END IF;
-  SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-  FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  IF is_current THEN
+    moment := alkstore._now();
+    free := alkstore._allowance(own, capacity, moment);
+    held := free.held;
+    wanted := least(asked, free.jobs);
+    IF wanted < asked THEN
+      reason := CASE wanted WHEN capacity THEN 'capacity' ELSE 'limit' END;
+    END IF;
+  ELSE
+    IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
+      limit_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = _admit_shared.queue);
+    END IF;
+    SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
+    FROM alkstore._admit(queue, capacity, asked, limit_row) a;
+  END IF;
   SELECT * INTO shared FROM alkstore._queue_limit q WHERE q.ctid = shared_row;
   IF shared.queue IS DISTINCT FROM name THEN
     shared_row := (SELECT q.ctid FROM alkstore._queue_limit q WHERE q.queue = name);
@@ -465,6 +485,8 @@ END $$;
 
 CREATE FUNCTION alkstore._advance_stream_sequences() RETURNS void
     LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   drawn bigint := coalesce(pg_sequence_last_value('alkstore._event_batch_id_seq'::regclass), 0);
@@ -500,13 +522,15 @@ CREATE FUNCTION alkstore._allowance(l alkstore._queue_limit, capacity bigint, mo
     LANGUAGE plpgsql
     AS $$
 DECLARE
-  has_lapsed boolean;
   tick bigint;
 BEGIN
   IF l.concurrency IS NOT NULL THEN
-    SELECT coalesce(array_agg(j.id), '{}'), bool_or(j.claim_expires_at < moment) INTO held, has_lapsed
-    FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE;
-    IF has_lapsed THEN
+    -- A negated ID marks a lapsed claim. That is cheaper than a query with two aggregates.
+    held := ARRAY(
+      SELECT CASE WHEN j.claim_expires_at < moment THEN -j.id ELSE j.id END
+      FROM alkstore._job j WHERE j.id = ANY (l.held) AND j.claim_expires_at IS NOT NULL AND j.slot IS NOT FALSE);
+    IF 0 > ANY (held) THEN
+      held := ARRAY(SELECT abs(h.id) FROM unnest(held) h (id));
       -- A heartbeat that read the clock before the deadline may still be running. If it has locked the row, the job keeps its
       -- slot. Otherwise slot = false makes the heartbeat fail.
       WITH freed AS (
@@ -518,9 +542,12 @@ BEGIN
       SELECT ARRAY(SELECT unnest(held) EXCEPT SELECT f.id FROM freed f) INTO held;
     END IF;
   END IF;
-  -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
-  tick := date_part('epoch', moment)::bigint * l.rate;
-  jobs := least(capacity, l.concurrency - cardinality(held), (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  jobs := least(capacity, l.concurrency - cardinality(held));
+  IF l.rate IS NOT NULL THEN
+    -- The rate allows each job whose first tick falls within this second. Ticks before this second are lost, so there is no burst.
+    tick := date_part('epoch', moment)::bigint * l.rate;
+    jobs := least(jobs, (tick + l.rate - greatest(l.next_tick, tick) + l.per_s - 1) / l.per_s);
+  END IF;
 END $$;
 
 CREATE TABLE alkstore._job (
@@ -566,8 +593,10 @@ DECLARE
   queues text[];
   renamed bigint;
 BEGIN
-  SELECT array_agg(c.job_id), array_agg(DISTINCT c.parent_id) INTO ids, parents FROM alkstore._child c
-  WHERE c.job_id > passed AND c.job_id <= last_id AND alkstore._is_of_tenant(c.queue, suffix) AND c.outcome <> 'live';
+  -- Without OFFSET, the planner may read all of _child_parent, which is in the order that DISTINCT needs.
+  SELECT array_agg(c.job_id), array_agg(DISTINCT c.parent_id) INTO ids, parents
+  FROM (SELECT o.* FROM alkstore._child o WHERE o.job_id > passed AND o.job_id <= last_id OFFSET 0) c
+  WHERE alkstore._is_of_tenant(c.queue, suffix) AND c.outcome <> 'live';
   IF ids IS NULL THEN
     RETURN true;
   END IF;
@@ -619,7 +648,7 @@ DECLARE
   started bigint;
 BEGIN
   SET LOCAL lock_timeout = '1ms';  -- Citus forwards a SET statement to the worker node, but not a function's SET clause
-  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NOT NULL;
+  UPDATE alkstore._keyed_job k SET turn = 0, unique_key = NULL WHERE k.job_id = ANY (job_ids) AND num_nulls(k.serial_key) = 0;
   GET DIAGNOSTICS started = ROW_COUNT;
   IF started < cardinality(job_ids) THEN
     DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (job_ids) AND k.serial_key IS NULL;
@@ -1188,6 +1217,7 @@ DECLARE
   free bigint[];
   keyed bigint[];
   conflicting bigint[];
+  blocked bigint[];
   moved bigint;
   can_all_start boolean;
   parents bigint[];
@@ -1219,7 +1249,7 @@ BEGIN
     UPDATE alkstore._keyed_job k SET unique_key = NULL
     WHERE k.job_id = ANY (ARRAY(
       SELECT o.job_id FROM alkstore._keyed_job o
-      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND o.unique_key IS NOT NULL
+      WHERE o.job_id = ANY (picked) AND o.job_id <> ALL (free) AND o.job_id <> ALL (parents) AND num_nulls(o.unique_key) = 0
       FOR UPDATE SKIP LOCKED));
     picked := NULL;
     passed := '{}';
@@ -1246,7 +1276,7 @@ BEGIN
         LIMIT 1) AS head
       FROM (
         SELECT k.serial_key, array_agg(k.job_id) AS job_ids FROM alkstore._keyed_job k
-        WHERE k.job_id = ANY (picked) AND k.serial_key IS NOT NULL
+        WHERE k.job_id = ANY (picked) AND num_nulls(k.serial_key) = 0
         GROUP BY k.serial_key) l
     LOOP
       CONTINUE WHEN line.job_ids = ARRAY[line.head];
@@ -1278,7 +1308,8 @@ BEGIN
           FOR UPDATE SKIP LOCKED))
         RETURNING j.id
       )
-      UPDATE alkstore._keyed_job k SET turn = 2 FROM waiting w WHERE k.job_id = w.id;
+      SELECT coalesce(array_agg(w.id), '{}') INTO blocked FROM waiting w;
+      UPDATE alkstore._keyed_job k SET turn = 2 WHERE k.job_id = ANY (blocked);  -- a join could scan the table
       GET DIAGNOSTICS moved = ROW_COUNT;
       budget := budget - moved - 20;  -- the queries for one key take as long as blocking 20 jobs
       IF budget > 0 AND EXISTS (SELECT FROM alkstore._job j WHERE j.id = line.head AND j.due_at <= moment) THEN
@@ -1322,7 +1353,7 @@ BEGIN
     picked := ARRAY(
       SELECT p.id FROM unnest(picked) WITH ORDINALITY p (id, position) WHERE p.id <> ALL (conflicting) ORDER BY p.position);
     passed := ARRAY(
-      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND k.serial_key IS NOT NULL);
+      SELECT k.serial_key FROM alkstore._keyed_job k WHERE k.job_id = ANY (conflicting) AND num_nulls(k.serial_key) = 0);
     IF picked = '{}' AND passed <> '{}' THEN
       picked := NULL;
       refused := NULL;
@@ -2175,6 +2206,18 @@ BEGIN
   LIMIT n;
 END $$;
 
+CREATE FUNCTION alkstore._find_mark(marks text, queue text) RETURNS bigint[]
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  scope bigint := alkstore._mark_scope(queue);
+  rest text := nullif(split_part(marks, ',' || scope::text || ',', 2), '');
+BEGIN
+  RETURN CASE WHEN rest IS NOT NULL THEN ARRAY[
+    substr(split_part(marks, ',', 1), 2)::bigint, scope,
+    split_part(rest, ',', 1)::bigint, split_part(rest, ',', 2)::bigint, rtrim(split_part(rest, ',', 3), '}')::bigint] END;
+END $$;
+
 CREATE FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) RETURNS bigint[]
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2352,9 +2395,11 @@ CREATE FUNCTION alkstore._has_due_entry(queue text, moment timestamp with time z
     LANGUAGE plpgsql STABLE
     AS $$
 BEGIN
-  RETURN (SELECT j.id FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready
-      ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1) IS NOT NULL
-    OR EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
+  PERFORM FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND j.ready ORDER BY -j.priority DESC, j.run_at DESC, j.id DESC LIMIT 1;
+  IF FOUND THEN
+    RETURN true;
+  END IF;
+  RETURN EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
 END $$;
 
 CREATE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
@@ -2453,6 +2498,17 @@ BEGIN
               'For other calendars, pass run_times to set_schedule.'
           END;
 END $_$;
+
+CREATE FUNCTION alkstore._is_mostly_dead() RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  jobs oid := 'alkstore._job'::regclass::oid;
+  -- PostgreSQL 14 would wait for its statistics collector to write a file.
+  dead bigint := CASE WHEN current_setting('server_version_num')::int >= 150000 THEN pg_stat_get_dead_tuples(jobs) ELSE 0 END;
+BEGIN
+  RETURN dead > 20000 AND greatest(dead / 20, dead - pg_stat_get_mod_since_analyze(jobs)) > pg_stat_get_live_tuples(jobs);
+END $$;
 
 CREATE FUNCTION alkstore._is_of_tenant(queue text, suffix text) RETURNS boolean
     LANGUAGE sql IMMUTABLE
@@ -2757,6 +2813,13 @@ CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
 
+CREATE FUNCTION alkstore._may_notify() RETURNS boolean
+    LANGUAGE sql
+    AS $$
+  SELECT lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
+    AND pg_notification_queue_usage() < 0.9
+$$;
+
 CREATE FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2845,10 +2908,7 @@ CREATE FUNCTION alkstore._notify(queue text) RETURNS text
     LANGUAGE plpgsql
     AS $$
 BEGIN
-  -- A full notification queue fails the commit. A wake-up is only a hint, so it is skipped once the queue is 90 percent full.
-  IF lower(coalesce(current_setting('alkstore.notify', true), '')) NOT IN ('off', 'false', 'no', '0')
-    AND pg_notification_queue_usage() < 0.9
-  THEN
+  IF alkstore._may_notify() THEN
     PERFORM pg_notify(alkstore._channel(queue), '');
   END IF;
   RETURN queue;
@@ -2969,13 +3029,14 @@ CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time 
     LANGUAGE plpgsql
     AS $$
 DECLARE
-  mark bigint[] := current_setting('alkstore._claim_mark')::bigint[];
+  marks text := current_setting('alkstore._claim_mark');
+  mark bigint[] := alkstore._find_mark(marks, queue);
 BEGIN
   row_ids := NULL;
-  IF mark[1] <> date_part('epoch', moment) THEN
+  IF NOT starts_with(marks, '{' || date_part('epoch', moment)::bigint::text || ',') THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
     RETURN;
-  ELSIF mark[2] <> alkstore._mark_scope(queue) THEN
+  ELSIF mark IS NULL THEN
     RETURN;
   END IF;
   SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
@@ -3214,6 +3275,7 @@ END $$;
 
 CREATE FUNCTION alkstore._prune_backlog_samples(moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
+    SET enable_sort TO 'off'
     AS $$
 BEGIN
   DELETE FROM alkstore._backlog_sample s WHERE s.ctid = ANY (ARRAY(
@@ -3364,7 +3426,7 @@ BEGIN
            LIMIT 20000)) met
         WHERE met.expires_at < moment
         LIMIT 10000))
-      AND e.expires_at < moment AND e.due_at <= moment
+      AND (e.expires_at < moment) IS TRUE AND e.due_at <= moment
     ORDER BY e.id
     FOR UPDATE SKIP LOCKED));
 END $$;
@@ -3400,8 +3462,16 @@ CREATE FUNCTION alkstore._record_admitted(queue text, moment timestamp with time
     LANGUAGE plpgsql
     AS $$
 DECLARE
-  epoch_s bigint := date_part('epoch', moment)::bigint;
+  epoch_s bigint;
 BEGIN
+  IF held IS NOT NULL THEN  -- without a rate, a much cheaper statement is enough
+    UPDATE alkstore._queue_limit l SET held = _record_admitted.held || picked
+    WHERE l.ctid = limit_row AND l.queue IS NOT DISTINCT FROM _record_admitted.queue AND l.rate IS NULL AND l.concurrency IS NOT NULL;
+    IF FOUND THEN
+      RETURN;
+    END IF;
+  END IF;
+  epoch_s := date_part('epoch', moment)::bigint;
   UPDATE alkstore._queue_limit l SET
     next_tick = CASE WHEN l.rate IS NULL THEN 0 ELSE greatest(l.next_tick, epoch_s * l.rate) + l.per_s * cardinality(picked) END,
     reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
@@ -3573,6 +3643,8 @@ END $$;
 
 CREATE FUNCTION alkstore._release_lock(name text, owner text) RETURNS boolean
     LANGUAGE plpgsql
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -3580,13 +3652,13 @@ BEGIN
   owner := alkstore._check_name('owner', owner);
   -- Locking the row may wait for another transaction and the lock may expire meanwhile, so the clock is read again afterwards.
   PERFORM FROM alkstore._lock l
-  WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND l.expires_at >= moment FOR UPDATE;
+  WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND (l.expires_at >= moment) IS TRUE FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
   moment := alkstore._now();
   DELETE FROM alkstore._lock l
-  WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND l.expires_at >= moment;
+  WHERE l.name = _release_lock.name AND l.owner = _release_lock.owner AND (l.expires_at >= moment) IS TRUE;
   RETURN FOUND;
 END $$;
 
@@ -3779,11 +3851,11 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('application', '{enqueue, enqueue_batch, cancel, cancel_batch, get_batch, get_status, payload_limit}'::text[]),
     ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, claim_with_capacity,
       claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired, child_jobs,
-      get_batch, get_parent, get_status, set_progress, set_result, get_child_results, get_history, is_notice,
-      queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim, outbox_claim_with_capacity,
-      outbox_claim_with_key_prefetch, outbox_get_job, outbox_sweep_expired, acquire_lock, renew_lock, release_lock,
-      subscribe, read_stream, last_offset, save_offset, trim_stream, check_in, check_out, check_in_tasks, _jobs_by_notice,
-      _now, _postponed_parents}'::text[]),
+      get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results, get_history,
+      is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
+      outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job, outbox_sweep_expired, acquire_lock,
+      renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset, trim_stream, check_in, check_out,
+      check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
     ('scheduler', '{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
       resume_schedule, fire_schedules, lead_schedules, resign_schedules, schedules, schedule_details, schedule_status,
       planned_runs, locks, payload_limit, _now}'::text[]),
@@ -3936,6 +4008,22 @@ BEGIN
   RETURN previous;
 END $$;
 
+CREATE FUNCTION alkstore._scan_tenants(first text, bound text, paused text[], moment timestamp with time zone, OUT active text[], OUT expired text[]) RETURNS record
+    LANGUAGE plpgsql STABLE
+    SET enable_bitmapscan TO 'on'
+    SET enable_indexscan TO 'off'
+    AS $$
+BEGIN
+  SELECT array_agg(t.name ORDER BY t.name) FILTER (WHERE NOT t.has_expired), array_agg(t.name) FILTER (WHERE t.has_expired)
+  INTO active, expired
+  FROM (
+    SELECT j.queue AS name, bool_and((j.expires_at < moment) IS TRUE) AS has_expired
+    FROM alkstore._job j
+    WHERE (j.ready OR NOT j.ready) AND j.queue >= first AND j.queue < bound AND j.due_at <= moment  -- the OR selects both indexes
+    GROUP BY j.queue) t
+  WHERE t.name NOT IN (SELECT unnest(paused));
+END $$;
+
 CREATE FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -3970,11 +4058,23 @@ CREATE FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, 
     AS $$
 DECLARE
   scope bigint := alkstore._mark_scope(queue);
-  mark text;
+  prefix text := '{' || date_part('epoch', moment)::bigint::text;
+  marks text := current_setting('alkstore._claim_mark', true);
+  old_mark bigint[];
+  new_mark bigint[];
 BEGIN
-  SELECT ARRAY[date_part('epoch', moment)::bigint, scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id]::text INTO mark
+  IF starts_with(marks, prefix || ',') THEN
+    old_mark := alkstore._find_mark(marks, queue);
+  ELSE
+    marks := prefix || '}';
+  END IF;
+  SELECT ARRAY[scope, -j.priority, date_part('epoch', j.run_at)::bigint, j.id] INTO new_mark
   FROM alkstore._job j WHERE j.id = last_picked;
-  mark := set_config('alkstore._claim_mark', mark, false);
+  marks := set_config('alkstore._claim_mark', CASE
+    WHEN old_mark IS NOT NULL THEN replace(marks, array_to_string(old_mark[2:], ','), array_to_string(new_mark, ','))
+    WHEN octet_length(marks) < 22000 THEN replace(marks, '}', ',' || array_to_string(new_mark, ',') || '}')
+    ELSE marks
+  END, false);
 END $$;
 
 CREATE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint
@@ -4130,7 +4230,7 @@ BEGIN
   END IF;
   PERFORM alkstore._merge_task_activity(moment), alkstore._prune_backlog_samples(moment);
   WITH past AS (
-    SELECT a.worker_id, a.minute, a.queue FROM alkstore._activity a
+    SELECT a.ctid FROM alkstore._activity a
     WHERE (a.worker_id > '' AND a.minute <= last_over AND (
         a.seen_at IS NULL OR a.minute < day_ago OR EXISTS (
           SELECT FROM alkstore._activity l
@@ -4138,8 +4238,7 @@ BEGIN
       OR (a.worker_id = '' AND a.minute > 'epoch' AND a.minute < day_ago)
     FOR UPDATE SKIP LOCKED
   ), gone AS (
-    DELETE FROM alkstore._activity a USING past p
-    WHERE a.worker_id = p.worker_id AND a.minute = p.minute AND a.queue = p.queue
+    DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(SELECT p.ctid FROM past p))  -- a join can be quadratic
     RETURNING a AS told, a.queue, CASE WHEN a.minute < day_ago THEN 'epoch' ELSE a.minute END AS minute
   )
   INSERT INTO alkstore._activity AS a (worker_id, minute, queue, workers, done, retried, failed, waited, took)
@@ -4456,9 +4555,8 @@ CREATE FUNCTION alkstore._wake(queue text) RETURNS text
     LANGUAGE sql
     AS $$
   SELECT CASE
-    WHEN current_setting('alkstore._listens', true) = 'on'
-      OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
-    THEN alkstore._notify(queue)
+    WHEN queue COLLATE "C" LIKE '%/tenant=%' THEN alkstore._wake_tenant(queue)
+    WHEN alkstore._wake_requested(queue) THEN alkstore._notify(queue)
     WHEN current_setting('alkstore.notify', true) IS NOT NULL OR pg_relation_size('alkstore._setting'::regclass, 'main') > 0
     THEN alkstore._notify_if_always(queue)
     ELSE queue
@@ -4484,6 +4582,42 @@ END $$;
 CREATE FUNCTION alkstore._wake_key(queue text) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT 7021796452614000 + (hashtext(queue) & 1023) $$;
+
+CREATE FUNCTION alkstore._wake_requested(queue text) RETURNS boolean
+    LANGUAGE sql
+    AS $$
+  SELECT current_setting('alkstore._listens', true) = 'on'
+    OR NOT (pg_try_advisory_lock(alkstore._wake_key(queue)) AND pg_advisory_unlock(alkstore._wake_key(queue)))
+$$;
+
+CREATE FUNCTION alkstore._wake_tenant(queue text) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  prefix text := split_part(queue COLLATE "C", '/tenant=', 1) || '/tenant=';
+  is_always boolean;
+  is_safe boolean := current_setting('max_prepared_transactions') = '0';
+  sent text;  -- one character for each name
+BEGIN
+  IF current_setting('alkstore.notify', true) <> '' THEN
+    is_always := lower(current_setting('alkstore.notify')) = 'always';
+  ELSIF pg_relation_size('alkstore._setting'::regclass, 'main') > 0 THEN
+    PERFORM FROM alkstore._setting s WHERE s.name = 'notify_always';
+    is_always := FOUND;
+  END IF;
+  IF is_always OR (is_safe OR queue <> prefix) AND alkstore._wake_requested(queue) THEN
+    queue := alkstore._notify(queue);
+  END IF;
+  IF is_always OR is_safe AND alkstore._wake_requested(prefix) THEN
+    sent := coalesce(current_setting('alkstore._tenant_wakes', true), '');
+    IF length(sent) >= 100 THEN
+      prefix := alkstore._notify(prefix);
+    ELSIF queue <> prefix AND alkstore._may_notify() THEN
+      PERFORM pg_notify(alkstore._channel(prefix), queue), set_config('alkstore._tenant_wakes', sent || '.', true);
+    END IF;
+  END IF;
+  RETURN queue;
+END $$;
 
 CREATE FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) RETURNS alkstore._task_activity
     LANGUAGE sql IMMUTABLE
@@ -4668,6 +4802,106 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.ack_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1]);';
 
+CREATE FUNCTION alkstore.ack_with_results(queue text, job_ids bigint[], attempts bigint[], results text[], errors text[] DEFAULT NULL::text[]) RETURNS SETOF alkstore.settled_job
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  kept_until timestamptz;  -- NULL without history
+  this_id bigint;
+  this_attempt bigint;
+  checked json;
+  cut_error text;
+  locked record;
+  job record;
+  settled alkstore.settled_job;
+  has_slot boolean;
+  staged_ids bigint[];
+  staged_attempts bigint[];
+BEGIN
+  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  IF job_ids IS NULL OR attempts IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
+      USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass empty arrays.';
+  ELSIF cardinality(job_ids) <> ANY (ARRAY[cardinality(attempts), cardinality(results), cardinality(errors)])
+    OR array_ndims(job_ids) > 1 OR array_dims(job_ids) <> ANY (ARRAY[array_dims(attempts), array_dims(results), array_dims(errors)])
+  THEN
+    RAISE EXCEPTION 'invalid_option: all arrays must have one dimension, with the same length and bounds'
+      USING ERRCODE = 'AK003', HINT = format('The length of job_ids is %s.', cardinality(job_ids));
+  END IF;
+  kept_until := moment + make_interval(secs => alkstore._history_s(queue));
+
+  FOR n IN coalesce(array_lower(job_ids, 1), 1)..coalesce(array_upper(job_ids, 1), 0) LOOP
+    this_id := job_ids[n];
+    this_attempt := attempts[n];
+    -- heartbeat explains the check of the slot.
+    SELECT j.serial_key IS NULL AND j.tracked IS NULL AS is_plain, j.slot INTO locked FROM alkstore._job j
+    WHERE j.id = this_id AND j.queue = ack_with_results.queue AND j.attempts = this_attempt
+      AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE
+    FOR UPDATE SKIP LOCKED;
+    IF locked.is_plain AND kept_until IS NOT NULL THEN
+      checked := alkstore._check_value('result', results[n], 1048576);
+      cut_error := alkstore._cut(errors[n]);
+      has_slot := has_slot OR locked.slot;
+      DELETE FROM alkstore._job j WHERE j.id = this_id RETURNING j.created_at, j.run_at, j.claimed_at, j.worker_id, j.payload INTO job;
+      -- Both inserts can conflict, because an ID can repeat (core/sequences.sql).
+      INSERT INTO alkstore._attempt (job_id, attempt, run_at, claimed_at, ended_at, prune_at, queue, outcome, worker_id, payload)
+      VALUES (this_id, this_attempt, job.run_at, job.claimed_at, moment, kept_until, ack_with_results.queue, 'done', job.worker_id, job.payload)
+      ON CONFLICT DO NOTHING;
+      LOOP
+        INSERT INTO alkstore._status (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at, result, result_error)
+        VALUES (
+          this_id, job.created_at, ack_with_results.queue, this_attempt, 'succeeded', job.run_at, job.claimed_at, moment, kept_until,
+          checked, cut_error)
+        ON CONFLICT DO NOTHING;
+        EXIT WHEN FOUND;
+        DELETE FROM alkstore._status s WHERE s.job_id = this_id;
+      END LOOP;
+      settled := ROW(this_id, this_attempt, 'accepted'::text);
+      RETURN NEXT settled;
+      CONTINUE;
+    ELSIF NOT FOUND THEN
+      PERFORM FROM alkstore._job j
+      WHERE j.id = this_id AND j.queue = ack_with_results.queue AND j.attempts = this_attempt
+        AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
+      IF FOUND THEN
+        settled := ROW(this_id, this_attempt, 'locked'::text);
+        RETURN NEXT settled;
+        CONTINUE;
+      END IF;
+    END IF;
+    IF alkstore.set_result(queue, this_id, this_attempt, results[n], errors[n]) THEN
+      staged_ids := staged_ids || this_id;
+      staged_attempts := staged_attempts || this_attempt;
+    ELSE
+      settled := ROW(this_id, this_attempt, 'rejected'::text);
+      RETURN NEXT settled;
+    END IF;
+  END LOOP;
+  IF has_slot THEN
+    queue := alkstore._wake_freed(queue);
+  END IF;
+  IF staged_ids IS NOT NULL THEN
+    RETURN QUERY SELECT * FROM alkstore.settle_batch(queue, staged_ids, staged_attempts);
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.ack_with_results(queue text, job_ids bigint[], attempts bigint[], results text[], errors text[]) IS 'Stores the results of several claims of one queue, and acks them. It has the effect of `set_result` and `ack` for each
+claim, but is faster. Like `settle_batch`, it never waits for a job that another transaction has locked.
+
+- `queue`: the queue name. The queue must have history; see `set_history`.
+- `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
+- `results`, `errors`: the `result` (as JSON text) and the `error` of `set_result`.
+
+Returns one `settled_job` row for each claim, in no particular order.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_history(''emails'', 86400), alkstore.ack_with_results(''emails'', ARRAY[1], ARRAY[1], ARRAY[''{"sent": 100}'']);';
+
 CREATE FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -4717,6 +4951,11 @@ BEGIN
     END IF;
   END IF;
   LOOP
+    IF n IS NULL AND alkstore._is_mostly_dead() THEN  -- with `n`, every page would read the jobs of all later pages
+      SELECT s.active, s.expired INTO candidates, expired FROM alkstore._scan_tenants(first, bound, paused, moment) s;
+      RETURN QUERY SELECT unnest(candidates);
+      EXIT;
+    END IF;
     -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
     WITH RECURSIVE ready (name, expires_at) AS (
       (SELECT j.queue, j.expires_at FROM alkstore._job j WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment
@@ -5159,6 +5398,8 @@ Example:
 CREATE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -5718,6 +5959,8 @@ Example:
 CREATE FUNCTION alkstore.extend_calendar(name text, spec text, run_times timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   checked json;
@@ -5830,6 +6073,8 @@ Example:
 CREATE FUNCTION alkstore.fire_schedules(name text DEFAULT NULL::text, n bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -6511,11 +6756,11 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `heartbeat`,
 `ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `claim_with_capacity`, `claim_with_key_prefetch`,
 `settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `get_batch`, `get_parent`,
-`get_status`, `set_progress`, `set_result`, `get_child_results`, `get_history`, `is_notice`, `active_tenants`,
-`get_job`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`, `outbox_get_job`,
-`outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`,
-`save_offset`, `trim_stream`, `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`, `queue_settings`,
-`limits`, `limit_usage` and `shared_limits`. Only the owner of the schema can call this function.
+`get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`, `get_history`, `is_notice`,
+`active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`,
+`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
+`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`,
+`queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -6915,6 +7160,8 @@ Example:
 CREATE FUNCTION alkstore.pause_schedule(name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   name := alkstore._check_public_name('name', name);
@@ -7195,6 +7442,8 @@ Example:
 CREATE FUNCTION alkstore.renew_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -7203,14 +7452,14 @@ BEGIN
   owner := alkstore._check_name('owner', owner);
   ttl_s := alkstore._check_ttl(ttl_s);
   -- Locking the row may wait for another transaction and the lock may expire meanwhile, so the clock is read again afterwards.
-  PERFORM FROM alkstore._lock l WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND l.expires_at >= moment FOR UPDATE;
+  PERFORM FROM alkstore._lock l WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND (l.expires_at >= moment) IS TRUE FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
   moment := alkstore._now();
   PERFORM alkstore._request_lock_pruning(moment);
   UPDATE alkstore._lock l SET expires_at = moment + make_interval(secs => renew_lock.ttl_s)
-  WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND l.expires_at >= moment;
+  WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND (l.expires_at >= moment) IS TRUE;
   RETURN FOUND;
 END $$;
 
@@ -7353,6 +7602,8 @@ Example:
 CREATE FUNCTION alkstore.resume(queue text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -7361,6 +7612,7 @@ BEGIN
     RETURN false;
   END IF;
   PERFORM alkstore._wake(resume.queue);
+  PERFORM alkstore._wake(resume.queue || '/tenant=') WHERE strpos(resume.queue, '/tenant=') = 0;  -- its tenants were paused too
   RETURN true;
 END $$;
 
@@ -7376,6 +7628,8 @@ Example:
 CREATE FUNCTION alkstore.resume_schedule(name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   name := alkstore._pin_shard(alkstore._check_public_name('name', name));
@@ -7518,6 +7772,8 @@ Example:
 CREATE FUNCTION alkstore.save_offset(stream text, consumer text, event_offset bigint, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
@@ -7553,6 +7809,8 @@ Example:
 CREATE FUNCTION alkstore.schedule(name text, spec text, queue text, payload anycompatible, priority bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, start_at timestamp with time zone DEFAULT NULL::timestamp with time zone, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text) RETURNS timestamp with time zone
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   seconds bigint;
@@ -7592,6 +7850,8 @@ Example:
 CREATE FUNCTION alkstore.set_dead_notice(queue text, notice_queue text DEFAULT NULL::text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -7623,6 +7883,8 @@ Example:
 CREATE FUNCTION alkstore.set_history(queue text, keep_s bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   queue := alkstore._check_name('queue', queue);
@@ -7839,6 +8101,8 @@ Example:
 CREATE FUNCTION alkstore.set_schedule(name text, spec text, queue text, payload anycompatible, run_times timestamp with time zone[] DEFAULT NULL::timestamp with time zone[], payloads anycompatible DEFAULT NULL::unknown, job_payload anycompatible DEFAULT NULL::unknown, catch_up text DEFAULT NULL::text, priority bigint DEFAULT NULL::bigint, max_attempts bigint DEFAULT NULL::bigint, expires_s bigint DEFAULT NULL::bigint, start_at timestamp with time zone DEFAULT NULL::timestamp with time zone, unique_key text DEFAULT NULL::text, serial_key text DEFAULT NULL::text, visibility_timeout_s bigint DEFAULT NULL::bigint, backoff_base_s bigint DEFAULT NULL::bigint, dead_letter_retention_s bigint DEFAULT NULL::bigint) RETURNS timestamp with time zone
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   seconds bigint := 0::bigint;
@@ -8144,6 +8408,8 @@ Example:
 CREATE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   stream := alkstore._check_public_name('stream', stream);
@@ -8213,6 +8479,8 @@ Example:
 CREATE FUNCTION alkstore.trigger_run(name text, scheduled_for timestamp with time zone, payload anycompatible DEFAULT NULL::unknown) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 DECLARE
   content json;
@@ -8251,6 +8519,8 @@ Example:
 CREATE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF alkstore.fired_schedule
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   name := alkstore._pin_shard(alkstore._check_public_name('name', name));
@@ -8272,8 +8542,6 @@ CREATE FUNCTION alkstore.trim_stream(stream text, event_offset bigint DEFAULT NU
     SET search_path TO 'pg_catalog', 'pg_temp'
     SET enable_seqscan TO 'off'
     SET enable_bitmapscan TO 'off'
-    SET enable_hashjoin TO 'off'
-    SET enable_mergejoin TO 'off'
     SET jit TO 'off'
     AS $$
 DECLARE
@@ -8289,12 +8557,14 @@ BEGIN
       SELECT p.event_offset FROM alkstore._place p WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
       ORDER BY p.event_offset OFFSET n - 1 LIMIT 1), up_to);
   END IF;
+  -- A join could scan all of _event, if that table was small when it was analyzed.
   WITH place AS (
     DELETE FROM alkstore._place p
     WHERE p.stream = trim_stream.stream AND p.event_offset <= up_to
     RETURNING p.batch_id, p.position
   )
-  DELETE FROM alkstore._event e USING place p WHERE e.batch_id = p.batch_id AND e.position = p.position;
+  DELETE FROM alkstore._event e WHERE e.ctid = ANY (ARRAY(
+    SELECT (SELECT o.ctid FROM alkstore._event o WHERE o.batch_id = p.batch_id AND o.position = p.position) FROM place p));
   GET DIAGNOSTICS trimmed = ROW_COUNT;
   RETURN trimmed;
 END $$;
@@ -8315,6 +8585,8 @@ Example:
 CREATE FUNCTION alkstore.unschedule(name text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   name := alkstore._check_public_name('name', name);
@@ -8340,6 +8612,8 @@ Example:
 CREATE FUNCTION alkstore.unsubscribe(stream text, consumer text) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
     AS $$
 BEGIN
   stream := alkstore._check_public_name('stream', stream);
@@ -8385,6 +8659,9 @@ session has requested them.
 
 The channel is the queue name, or a prefix and a hash if the name is longer than 63 bytes. A notification only means
 that a claim may find a job, so keep polling at a long interval as well.
+
+For all tenants of a queue, pass `<queue>/tenant=`. The payload is then the name of a tenant''s queue, or empty if the
+worker should call `active_tenants`.
 
 Example:
   SELECT alkstore.wake_channel(''emails'');';
@@ -8662,7 +8939,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_with_key","_write_receipt","ack","ack_batch","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_receipt","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -11260,6 +11537,8 @@ REVOKE ALL ON FUNCTION alkstore._extended_until(ended_at timestamp with time zon
 
 REVOKE ALL ON FUNCTION alkstore._find_erasable(suffix text, passed bigint, last_id bigint, n bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._find_mark(marks text, queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._find_parent_queues(suffix text, passed bigint, last_id bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._fire(due alkstore._schedule, detail alkstore._schedule_detail, boundary timestamp with time zone, payload json, moment timestamp with time zone) FROM PUBLIC;
@@ -11287,6 +11566,8 @@ REVOKE ALL ON FUNCTION alkstore._hold_parents(parent_ids bigint[], moment timest
 REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, start_at timestamp with time zone, interval_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._is_mostly_dead() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_of_tenant(queue text, suffix text) FROM PUBLIC;
 
@@ -11321,6 +11602,8 @@ REVOKE ALL ON FUNCTION alkstore._mark_batch(parent bigint, may_mark boolean) FRO
 REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._may_notify() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) FROM PUBLIC;
 
@@ -11426,6 +11709,8 @@ REVOKE ALL ON FUNCTION alkstore._sample_backlog(base text, moment timestamp with
 
 REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._scan_tenants(first text, bound text, paused text[], moment timestamp with time zone, OUT active text[], OUT expired text[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
@@ -11476,6 +11761,10 @@ REVOKE ALL ON FUNCTION alkstore._wake_freed(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake_key(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._wake_requested(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._wake_tenant(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) FROM PUBLIC;
@@ -11483,6 +11772,8 @@ REVOKE ALL ON FUNCTION alkstore._write_receipt(queue text, instance text, reques
 REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.ack_with_results(queue text, job_ids bigint[], attempts bigint[], results text[], errors text[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
 

@@ -2718,7 +2718,6 @@ CREATE VIEW alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
   INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
-  -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_fired WHERE position > 0;
   INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now)
   SELECT
@@ -2735,7 +2734,7 @@ BEGIN
         iif(
           s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
           (c.now - s.next_run_at) / s.interval_s + 1) AS missed
-      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s ON s.next_run_at <= c.now
+      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s INDEXED BY __alkstore_schedule_2_due ON s.next_run_at <= c.now
       WHERE NEW.name IS NULL OR s.name = NEW.name
       ORDER BY s.next_run_at, s.name
       LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s
@@ -3107,9 +3106,10 @@ BEGIN
     END,
     now
   FROM __alkstore_clock;
-  DELETE FROM __alkstore_message WHERE id IN (
-    SELECT id FROM (SELECT id, sent_at FROM __alkstore_message ORDER BY id LIMIT 2)
-    WHERE sent_at < (SELECT now FROM __alkstore_clock) - 300);
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT id FROM __alkstore_message ORDER BY id LIMIT 1, 1) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT min(id) FROM __alkstore_message) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
 END;
 
 CREATE TABLE __alkstore_worker (
@@ -3587,6 +3587,16 @@ BEGIN
   WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s
   LIMIT NEW.n;
   INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
+END;
+
+CREATE VIEW alkstore_ack_with_results AS SELECT * FROM alkstore_set_result;
+
+CREATE TRIGGER __alkstore_ack_with_results_call INSTEAD OF INSERT ON alkstore_ack_with_results
+BEGIN
+  INSERT INTO alkstore_set_result VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO alkstore_ack VALUES (NEW.queue, NEW.job_id, NEW.attempt);
 END;
 
 CREATE VIEW alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
@@ -4311,51 +4321,52 @@ FROM json_each(
   "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
   "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
   "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
-  "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_acquire_lock",
-  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
-  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
-  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
-  "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch",
-  "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers",
-  "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted",
-  "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant", "alkstore_events",
-  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
-  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
-  "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks",
-  "alkstore_messages", "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
-  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
-  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
-  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
-  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
-  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
-  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
-  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
-  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
-  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
-  "alkstore_workers"],
-"trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_acquire_lock_call",
-  "__alkstore_acquire_lock_check", "__alkstore_add_activity_call", "__alkstore_add_child_call",
-  "__alkstore_add_children_call", "__alkstore_add_keys_call", "__alkstore_add_receipt_call",
-  "__alkstore_add_task_period_call", "__alkstore_admit_call", "__alkstore_admit_shared_call",
-  "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter", "__alkstore_batch_move_leave",
-  "__alkstore_batch_move_trim", "__alkstore_before_ack_call", "__alkstore_before_cancel_call", "__alkstore_bury_call",
-  "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job",
-  "__alkstore_charge_limit_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
-  "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
-  "__alkstore_check_in_tasks_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
-  "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
-  "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
-  "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
-  "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call",
-  "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call",
-  "__alkstore_claim_job_check", "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check",
-  "__alkstore_claim_with_key_prefetch_check", "__alkstore_count_deleted_call", "__alkstore_debounce_call",
-  "__alkstore_delete_batch_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
-  "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
-  "__alkstore_end_child_call", "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
-  "__alkstore_enqueue_check", "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+  "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results",
+  "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children",
+  "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled",
+  "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results",
+  "alkstore_claim", "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+  "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
+  "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
+  "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
+  "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress",
+  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+"trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
+  "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
+  "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
+  "__alkstore_add_receipt_call", "__alkstore_add_task_period_call", "__alkstore_admit_call",
+  "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter",
+  "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
+  "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call",
+  "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call",
+  "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
+  "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_in_tasks_call",
+  "__alkstore_check_interval_call", "__alkstore_check_keys_call", "__alkstore_check_limit_call",
+  "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
+  "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
+  "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
+  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_claim_call", "__alkstore_claim_check",
+  "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
+  "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
+  "__alkstore_count_deleted_call", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
+  "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_delete_sample_call",
+  "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call",
+  "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+  "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
   "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
   "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",

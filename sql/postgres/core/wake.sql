@@ -149,12 +149,16 @@ $$;
 
 -- _wake for a tenant's queue, or for the prefix itself. After 100 names, a transaction sends the empty payload, which stands for all
 -- tenants: one listing costs a worker less than thousands of names. PostgreSQL drops a transaction's duplicates.
+--
+-- A transaction that has notified cannot be prepared, and programs rely on preparing a tenant's enqueue. A request for the prefix is
+-- therefore ignored on a server that allows two-phase commit.
 CREATE OR REPLACE FUNCTION alkstore._wake_tenant(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   prefix text := split_part(queue COLLATE "C", '/tenant=', 1) || '/tenant=';
   is_always boolean;
+  is_safe boolean := current_setting('max_prepared_transactions') = '0';
   sent text;  -- one character for each name
 BEGIN
   IF current_setting('alkstore.notify', true) <> '' THEN
@@ -163,10 +167,10 @@ BEGIN
     PERFORM FROM alkstore._setting s WHERE s.name = 'notify_always';
     is_always := FOUND;
   END IF;
-  IF is_always OR alkstore._wake_requested(queue) THEN
+  IF is_always OR (is_safe OR queue <> prefix) AND alkstore._wake_requested(queue) THEN
     queue := alkstore._notify(queue);
   END IF;
-  IF is_always OR alkstore._wake_requested(prefix) THEN
+  IF is_always OR is_safe AND alkstore._wake_requested(prefix) THEN
     sent := coalesce(current_setting('alkstore._tenant_wakes', true), '');
     IF length(sent) >= 100 THEN
       prefix := alkstore._notify(prefix);
