@@ -326,3 +326,19 @@ def test_two_phase_commit_works_only_if_the_transaction_sends_no_wake_up() -> No
                 enqueue_in_two_phases(caller, "SET LOCAL alkstore.notify = off")
                 assert listener.wakes() == []
             assert count(caller, "pending") == 2
+
+
+def test_a_listener_for_all_tenants_does_not_prevent_two_phase_commit():
+    with Server(settings={"max_prepared_transactions": "1"}) as server:
+        alkstore.install(server.url)
+        with (
+            psycopg.connect(server.url, autocommit=True) as caller,
+            closing(Listener(server.url, "q/tenant=")) as listener,
+        ):
+            caller.execute("BEGIN")
+            caller.execute("SELECT alkstore.enqueue('q/tenant=a', '1')")
+            caller.execute("SELECT alkstore.set_limit('q/tenant=', 1)")
+            caller.execute("PREPARE TRANSACTION 'x'")
+            caller.execute("COMMIT PREPARED 'x'")
+            assert listener.wakes() == []
+            assert caller.execute("SELECT queue FROM alkstore.jobs").fetchall() == [("q/tenant=a",)]
