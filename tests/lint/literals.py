@@ -33,7 +33,7 @@ def check(package: Path) -> Iterator[str]:
         for line, text in sorted(strings(file)):
             if module.startswith(WITHOUT_SQL) and _SQL.search(text):
                 yield f"{module}:{line} has SQL text: move it to calls/"
-            text = text.replace("overlap=False", "")  # the option, not the prefix of its keys
+            text = re.sub("overlap=(False|True)", "", text)  # the option, not its keys
             for name in RESERVED_NAMES:
                 if name in text and module != "calls/reserved.py":
                     yield f"{module}:{line} spells out {name}: import it from calls/reserved.py"

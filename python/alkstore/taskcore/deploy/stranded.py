@@ -76,7 +76,8 @@ class StrandedSchedules:
             problem = f"still belong to {former_name!r}: call the task's repair_schedules()"
             problems[problem] = ""
         if stored.with_overlap(overlap := task._definition.overlap) != stored:
-            problems[f"do not have its overlap={overlap}: call the task's repair_schedules()"] = ""
+            option = "overlap=True" if overlap else "overlap=False"
+            problems[f"do not have its {option}: call the task's repair_schedules()"] = ""
         if refusal := task._refusal(stored.payload):
             problem = "have arguments that it refuses: call its repair_schedules(convert=...)"
             problems[problem] = f": {refusal}"
