@@ -318,7 +318,7 @@ if __name__ == "__main__":
             status(store)
         if version >= [0, 18]:
             debouncing(store)
-        if version >= [0, 19]:
+        if version >= [0, 20]:
             listings(store)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)
