@@ -34,12 +34,20 @@ def runs_by_schedule(history: AppHistory) -> list[list[Job]]:
     return list(groups.values())
 
 
+def as_added(job: Job) -> Change:
+    """SQLite adds a run with a serial key at the current time, and then sets its scheduled time."""
+    added, *later = job.changes
+    if later and (later[0].kind, later[0].number) == ("changed", added.number + 1):
+        return added._replace(run_at=min(added.run_at, later[0].run_at))
+    return added
+
+
 def check_schedules(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     """A time fires at most once, with current arguments, and only while its schedule is active."""
     jobs = history.by_token.get(TICK, [])
     stats["scheduled jobs that continued"] += sum(bool(job.acked("continue_with")) for job in jobs)
     schedules = {DECLARED_SCHEDULE: Schedule({None: math.inf})}
-    for change in sorted([*history.schedule_calls, *(job.changes[0] for job in jobs)]):
+    for change in sorted([*history.schedule_calls, *map(as_added, jobs)]):
         check = replay_call if change.kind == "schedule" else check_run
         yield from check(schedules, change, stats)
     expected = {name: schedule.paused for name, schedule in schedules.items()}

@@ -60,6 +60,7 @@ NUMBERS = {"job_id", "child_id", "attempt"}
 # These tables hold only the result of the latest call.
 RESULTS = {"__alkstore_claimed", "__alkstore_claim_stop"}
 CALLS = [call for call in bursts.CALLS if call.partition("(")[0] not in POSTGRES_ONLY]
+CALLS.remove("ack_with_results('q', '{}', '{}', '{}')")  # a row cannot be an empty batch
 
 
 class Database(StepCounter):
