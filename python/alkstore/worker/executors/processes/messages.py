@@ -17,6 +17,7 @@ import os
 import pickle
 from collections.abc import Callable, Iterator
 from datetime import datetime
+from functools import lru_cache
 from struct import Struct
 from typing import Any, NamedTuple
 
@@ -29,6 +30,7 @@ RECEIPT_BYTE, REASON_BYTE, SHARED_BYTES = 0, 1, 2  # the layout of the shared me
 _TIMESTAMPS = ("created_at", "run_at", "expires_at", "claimed_at", "claim_expires_at")
 
 _formatter = logging.Formatter()
+_timestamp_text = lru_cache(datetime.isoformat)  # the jobs of one claim share most timestamps
 
 
 class Setup(NamedTuple):
@@ -141,7 +143,7 @@ def encode_job(job: JobHandle[Any]) -> bytes:
     fields.pop("payload", None)  # a HandlerLookup may have decoded it
     fields.pop("_state", None)
     for name in _TIMESTAMPS:
-        fields[name] = fields[name] and fields[name].isoformat()
+        fields[name] = fields[name] and _timestamp_text(fields[name])
     body = marshal.dumps(fields)
     return HEADER.pack(len(body)) + body
 

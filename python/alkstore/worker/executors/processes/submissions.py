@@ -34,7 +34,8 @@ class Submissions:
     ) -> None:
         self._on_outcome = on_outcome
         self._on_handlers = on_handlers
-        self._changed = threading.Condition()  # guards the attributes below
+        self._lock = threading.RLock()  # guards the attributes below
+        self._changed = threading.Condition(self._lock)
         self.is_closed = False
         self._waiting: deque[Submission] = deque()
         self._unfinished: dict[ClaimedJob, Submission] = {}
@@ -43,24 +44,24 @@ class Submissions:
         self._idle: dict[Wake, None] = {}  # an ordered set
 
     def register(self, wake: Wake) -> None:
-        with self._changed:
+        with self._lock:
             self._slots.add(wake)
 
     def unregister(self, wake: Wake) -> None:
         """After this returns, `wake` is not called again."""
-        with self._changed:
+        with self._lock:
             self._slots.remove(wake)
             self._idle.pop(wake, None)
 
     def add(self, submission: Submission) -> None:
-        with self._changed:
+        with self._lock:
             self._unfinished[submission.claimed] = submission
             self._waiting.append(submission)
             self._offer()
 
     def take(self, wake: Wake) -> Submission | None:
         """Return the next job. If there is none, `wake` may be called when one arrives."""
-        with self._changed:
+        with self._lock:
             if not self._waiting:
                 self._idle[wake] = None
                 return None
@@ -71,7 +72,7 @@ class Submissions:
 
     def set_jobs_left(self, wake: Wake, jobs: float) -> None:
         """Record how many more jobs a slot's child will run. With 0, the child is not ready."""
-        with self._changed:
+        with self._lock:
             if self._jobs_left.get(wake, 0) == jobs:
                 return
             self._jobs_left[wake] = jobs
@@ -83,13 +84,13 @@ class Submissions:
 
     def finish(self, outcome: Outcome) -> None:
         self._on_outcome(outcome)
-        with self._changed:
+        with self._lock:
             del self._unfinished[outcome.claimed]
             if self.is_closed:
                 self._changed.notify_all()
 
     def cancel(self, claimed: ClaimedJob) -> None:
-        with self._changed:
+        with self._lock:
             if submission := self._unfinished.get(claimed):
                 submission.is_cancelled = True
                 if submission.wake:
@@ -97,14 +98,14 @@ class Submissions:
 
     def close(self) -> None:
         """Make the slots stop the running handlers, release the other jobs, and end."""
-        with self._changed:
+        with self._lock:
             self.is_closed = True
             for wake in self._slots:
                 wake()
 
     def wait_until_finished(self, timeout_s: float) -> None:
         """After `close`, wait for the outcomes of all jobs."""
-        with self._changed:
+        with self._lock:
             self._changed.wait_for(lambda: not self._unfinished, timeout_s)
 
     def _offer(self) -> None:
