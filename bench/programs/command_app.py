@@ -8,6 +8,7 @@ from bench.programs.command_marks import count_task
 
 app = App(os.environ["BENCH_URL"], name="bench", synchronous="normal")
 
+# Only the rows with tenants have limits and a history.
 if shared_limit := os.environ.get("BENCH_SHARED_LIMIT"):
     app.limit("default", concurrency=2, per_tenant=True)
     app.limit("default", concurrency=int(shared_limit), shared=True)
@@ -18,7 +19,7 @@ def job(at: float) -> None:
     count_task()
 
 
-@app.task(name="result", keep_result=True)
+@app.task(name="result", keep_result=bool(shared_limit))
 def result(at: float) -> float:
     count_task()
     return at

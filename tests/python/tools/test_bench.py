@@ -13,11 +13,12 @@ from urllib.parse import urlsplit
 
 import pytest
 
-from bench import footprint, sustained
+from bench import command, footprint, sustained
 from bench.__main__ import BENCHMARKS, main
 from bench.comparison import installation
 from bench.harness import latency, report
 from bench.harness.rounds import interleave, ratio
+from tests.python.helpers.platforms import needs_linux
 
 
 def run(monkeypatch: pytest.MonkeyPatch, *arguments: str) -> None:
@@ -100,6 +101,14 @@ def test_a_result_replaces_only_its_own_part_of_the_page(
 @pytest.mark.parametrize("row", footprint.ROWS, ids=lambda row: row.title)
 def test_every_operation_of_the_footprint_runs(row: footprint.Row) -> None:
     assert row.case.cpu_s(1) > 0
+
+
+@pytest.mark.slow
+@needs_linux("/proc")
+def test_every_worker_of_the_command_benchmark_runs(monkeypatch, capsys):
+    run(monkeypatch, "command", "--engine", "sqlite", "--rounds", "1", "--scale", "0.01")
+    table = capsys.readouterr().out
+    assert [case for case in command.CASES.values() if f"| {case.title} |" not in table] == []
 
 
 def test_a_sustained_run_samples_every_second(monkeypatch: pytest.MonkeyPatch) -> None:
