@@ -8634,7 +8634,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.20.0' $$;
+    AS $$ SELECT '0.21.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -8989,7 +8989,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.20.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.21.0';
 
 CREATE TABLE alkstore._lock (
     name text NOT NULL COLLATE pg_catalog."C",

@@ -42,6 +42,7 @@ _EARLIER_RELEASES = [
     "0.17.0",
     "0.18.0",
     "0.19.0",
+    "0.20.0",
 ]
 # End of generated lines
 
