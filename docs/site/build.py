@@ -1,6 +1,6 @@
 """Build the manual as a static site in build/site/site (`make docs`).
 
-Source files that the pages link to are included as pages too.
+Source files that the pages link to are included as pages too, and the installers as downloads.
 """
 
 from __future__ import annotations
@@ -14,6 +14,7 @@ from pathlib import Path
 ROOT = Path(__file__).parents[2]
 BUILD = ROOT / "build" / "site"
 PAGES = BUILD / "pages"
+INSTALLERS = "docs/install"
 
 PICTURES = (".svg", ".png")
 # A link to a source file or folder in the repository. Group 1 is its path.
@@ -25,6 +26,7 @@ def main() -> None:
     for folder in (ROOT, ROOT / "examples", ROOT / "bench", *ROOT.glob("docs/**/")):
         for page in folder.glob("*.md"):
             copy(page)
+    shutil.copytree(ROOT / INSTALLERS, PAGES / INSTALLERS)
     shutil.copy(Path(__file__).with_name("zensical.toml"), BUILD)
     zensical = Path(sys.executable).with_name("zensical")
     subprocess.run([zensical, "build", "--strict"], cwd=BUILD, check=True)
@@ -38,16 +40,22 @@ def write(page: str, text: str) -> None:
 
 
 def copy(page: Path) -> None:
-    text = page.read_text()
-    for link in SOURCE.findall(text):
-        source = (page.parent / link).resolve()
-        files = sorted(source.glob("*.*")) if source.is_dir() else [source]
-        shown = "".join(f"## {file.name}\n\n{fenced(file)}\n" for file in files)
-        write(f"{source.relative_to(ROOT)}.md", f"# {source.relative_to(ROOT)}\n\n{shown}")
-    write(str(page.relative_to(ROOT)), SOURCE.sub(r"\1.md", text))
+    text = SOURCE.sub(lambda link: include_source(page, link[1]), page.read_text())
+    write(str(page.relative_to(ROOT)), text)
     for picture in page.parent.glob("*.*"):
         if picture.suffix in PICTURES:
             shutil.copy(picture, PAGES / picture.relative_to(ROOT))
+
+
+def include_source(page: Path, link: str) -> str:
+    """Write a page for a linked file or folder, and return the link to use in the site."""
+    source = (page.parent / link).resolve()
+    if source.parent == ROOT / INSTALLERS:
+        return link
+    files = sorted(source.glob("*.*")) if source.is_dir() else [source]
+    shown = "".join(f"## {file.name}\n\n{fenced(file)}\n" for file in files)
+    write(f"{source.relative_to(ROOT)}.md", f"# {source.relative_to(ROOT)}\n\n{shown}")
+    return f"{link}.md"
 
 
 def fenced(file: Path) -> str:

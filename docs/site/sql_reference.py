@@ -30,6 +30,10 @@ This page lists every public function, view and type in the `alkstore` schema. I
 `\\df+ alkstore.*` and `\\dv+ alkstore.*` show the same descriptions. The
 [contract](../contract.md) defines the exact semantics. SQLite has [its own page](sql-sqlite.md).
 
+{loop}
+
+## Calling conventions
+
 Pass optional arguments by name, as in `delay_s => 60`. Arguments whose names end in `_s` are whole
 seconds. Every call is part of the caller's transaction. An invalid argument raises an error whose
 SQLSTATE is one of the [error codes](../contract/general.md#refusals) `AK001` to `AK004`.""",
@@ -37,6 +41,10 @@ SQLSTATE is one of the [error codes](../contract/general.md#refusals) `AK001` to
 
 This page lists every public view and table. The [contract](../contract.md) defines the exact
 semantics. PostgreSQL has [its own page](sql-postgres.md).
+
+{loop}
+
+## Calling conventions
 
 To make a call, `INSERT` a row whose columns are the arguments. An omitted column is NULL, which
 selects the default. Add `RETURNING` to get the result, because a driver's count of changed rows
@@ -47,6 +55,40 @@ invalid argument undoes only its own statement, with a message that starts with 
 [error codes](../contract/general.md#refusals) `AK001` to `AK004`. For a transactional outbox,
 give `outbox` instead of `queue` when you enqueue, claim, cancel or sweep.""",
 }
+
+_LOOP = """## The worker loop
+
+A producer enqueues a job. A worker claims it, runs it, acknowledges it, and claims again. Commit
+each of the worker's calls at once.
+
+```sql
+{example}
+```
+
+{rest}"""
+_LOOP_EXAMPLES = {
+    "postgres": """\
+SELECT alkstore.enqueue('emails', '{"to": 7}');
+
+-- If the claim returns no row, wait and claim again.
+SELECT job_id, attempt, payload FROM alkstore.claim('emails', 'worker-1');
+-- Run the job, then pass the job_id and attempt that the claim returned.
+SELECT alkstore.ack('emails', job_id => 1, attempt => 1);""",
+    "sqlite": """\
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{"to": 7}') RETURNING job_id;
+
+-- If the claim returns [], wait and claim again.
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('emails', 'worker-1')
+RETURNING (SELECT jobs FROM alkstore_claimed_json);
+-- Run the job, then pass the job_id and attempt that the claim returned.
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id;""",
+}
+_OTHER_CORE_CALLS = """
+    During a long job, `heartbeat` extends the claim. Instead of the ack, call `retry` after an
+    error, `fail` if another attempt cannot help, or `release` to return the job without counting
+    the attempt. `cancel` removes a job. Call `sweep_expired` about once a minute, to dead-letter
+    expired jobs and delete old records. These nine calls are the [core](#core). Use the
+    [five layers](#contents) above it when you need their features."""
 
 _FUNCTIONS = """
     SELECT proname, coalesce(proargnames, '{}'), pg_get_function_arguments(oid),
@@ -134,21 +176,33 @@ def page(engine: str, entries: list[Entry]) -> str:
 
     targets = {id: f"../contract/{clause.page.name}#{id}" for id, clause in clauses().items()}
     contents, sections = [], []
-    for title, topic in catalog.TOPICS.items():
-        present = [key for key in topic if key in overloads]
-        if not present:
-            continue
-        links = ", ".join(_link(overloads[key][0].name) for key in present)
-        contents.append(_wrap(f"- **{title}:** {links}", "  "))
-        sections.append(f"## {title}")
-        for key in present:
-            sections.append(f"### {overloads[key][0].name}")
-            for entry in overloads[key]:
-                sections += _blocks(entry, _linker(entry, entries))
-            cited = (f"[{id}]({targets[id]})" for id in topic[key].clauses.split())
-            sections.append(_wrap(f"Contract: {', '.join(cited)}."))
+    for layer_key, layer in catalog.LAYERS.items():
+        contents.append(_wrap(f"**{layer.title}.** {layer.summary}"))
+        sections += [f"## {layer.title}", layer.summary]
+        topics = []
+        for title, topic in catalog.TOPICS.items():
+            present = catalog.in_layer(layer_key, topic.keys() & overloads.keys())
+            if not present:
+                continue
+            links = ", ".join(_link(overloads[key][0].name) for key in present)
+            topics.append(_wrap(f"- {title}: {links}", "  "))
+            sections.append(f"### {title}")
+            for key in present:
+                sections.append(f"#### {overloads[key][0].name}")
+                for entry in overloads[key]:
+                    sections += _blocks(entry, _linker(entry, entries))
+                cited = (f"[{id}]({targets[id]})" for id in topic[key].clauses.split())
+                sections.append(_wrap(f"Contract: {', '.join(cited)}."))
+        contents.append("\n".join(topics))
     notice = f"<!-- Generated from sql/{engine} by `{COMMAND}`. Do not edit. -->"
-    return "\n\n".join([INTRODUCTIONS[engine], notice, "\n".join(contents), *sections]) + "\n"
+    return "\n\n".join([_introduction(engine), notice, "## Contents", *contents, *sections]) + "\n"
+
+
+def _introduction(engine: str) -> str:
+    prefix = "alkstore_" if engine == "sqlite" else ""
+    rest = re.sub(r"`(\w+)`", lambda name: _link(prefix + name[1]), _OTHER_CORE_CALLS)
+    loop = _LOOP.format(example=_LOOP_EXAMPLES[engine], rest=_wrap(rest))
+    return INTRODUCTIONS[engine].format(loop=loop)
 
 
 def _blocks(entry: Entry, add_links: Callable[[str], str]) -> list[str]:

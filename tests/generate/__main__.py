@@ -23,7 +23,7 @@ SOURCE_STEPS = (
     rights.generate,
     documents.contract,
 )
-REFERENCE_STEPS = (documents.python, documents.sqlite, documents.postgres)
+REFERENCE_STEPS = (documents.installers, documents.python, documents.sqlite, documents.postgres)
 
 
 def run(steps: Iterable[Step], *, check: bool) -> bool:
@@ -49,7 +49,7 @@ def main() -> int:
     parser.add_argument(
         "--lists",
         action="store_true",
-        help="skip the reference pages and docs/schema, which need a PostgreSQL server",
+        help="skip the reference pages, docs/install and docs/schema; needs no PostgreSQL server",
     )
     options = parser.parse_args()
     for steps in [SOURCE_STEPS] if options.lists else [SOURCE_STEPS, REFERENCE_STEPS]:

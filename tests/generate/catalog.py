@@ -5,6 +5,7 @@ from __future__ import annotations
 import tomllib
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
+from typing import Any
 
 from tests.generate.text import ROOT, read
 from tests.harness.contract import clauses
@@ -15,7 +16,14 @@ KINDS = ("producer", "application", "worker", "scheduler", "viewer", "operator")
 
 
 @dataclass(frozen=True)
+class Layer:
+    title: str
+    summary: str
+
+
+@dataclass(frozen=True)
 class Item:
+    layer: str = ""
     clauses: str = ""
     roles: str = ""
     upgrade: dict[str, str] = field(default_factory=dict)
@@ -24,11 +32,19 @@ class Item:
     python: str = ""
 
 
-TOPICS = {
-    title: {name: Item(**fields) for name, fields in items.items()}
-    for title, items in tomllib.loads(read(ROOT / FILE)).items()
-}
+def _topic(layer: str = "", **items: dict[str, Any]) -> dict[str, Item]:
+    return {name: Item(**{"layer": layer, **fields}) for name, fields in items.items()}
+
+
+_TABLES = tomllib.loads(read(ROOT / FILE))
+LAYERS = {key: Layer(**fields) for key, fields in _TABLES.pop("layers").items()}
+TOPICS = {title: _topic(**table) for title, table in _TABLES.items()}
 ITEMS = {name: item for items in TOPICS.values() for name, item in items.items()}
+
+
+def in_layer(layer: str, names: Collection[str]) -> list[str]:
+    """Return those of `names` that belong to the layer, in the catalog's order."""
+    return [name for name, item in ITEMS.items() if item.layer == layer and name in names]
 
 
 def require(names: Iterable[str]) -> None:
@@ -51,5 +67,7 @@ def validate(objects: Collection[str]) -> None:
                 raise ValueError(f"{FILE}: {name} names the unknown {what} {unknown[0]}")
         if not item.clauses and not name.startswith("_"):
             raise ValueError(f"{FILE}: {name} needs a clause")
+        if item.layer not in LAYERS and not name.startswith("_"):
+            raise ValueError(f"{FILE}: {name} needs one of the layers {', '.join(LAYERS)}")
         if sum(name in items for items in TOPICS.values()) > 1:
             raise ValueError(f"{FILE}: {name} is in several sections")

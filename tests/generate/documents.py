@@ -1,4 +1,4 @@
-"""Writes the contract's tables, the reference pages and docs/schema."""
+"""Writes the contract's tables, the reference pages, docs/install and docs/schema."""
 
 from __future__ import annotations
 
@@ -8,10 +8,10 @@ from contextlib import closing
 
 import psycopg
 
-from alkstore.engines.installers import compose
+from alkstore.engines.installers import ENGINES, compose
 from docs.site import python_reference, sql_reference
 from tests.generate import schema_dump
-from tests.generate.catalog import ITEMS
+from tests.generate.catalog import ITEMS, LAYERS, in_layer
 from tests.generate.text import ROOT, SQL, Outputs, markdown_table, read, with_regions
 from tests.harness.contract import clauses
 from tests.harness.server import server_url
@@ -19,16 +19,44 @@ from tests.harness.server import server_url
 _MOST_ARGUMENTS_SHOWN = 8
 
 
+def installers() -> Outputs:
+    for engine in ENGINES:
+        yield ROOT / f"docs/install/alkstore-{engine}.sql", compose(engine, SQL)
+
+
 def contract() -> Outputs:
-    yield with_regions("docs/contract.md", {"clauses": _clause_table()})
     source = re.sub("--.*", "", compose("postgres", SQL))
-    calls = [
-        (f"`{name}({_arguments(name, source)})`", item.result, item.python)
+    regions = {"layers": _layer_table(source), "clauses": _clause_table()}
+    yield with_regions("docs/contract.md", regions)
+    yield with_regions("docs/contract/calls.md", {"calls": _call_tables(source)})
+
+
+def _layer_table(source: str) -> str:
+    functions = set(re.findall(r"CREATE OR REPLACE FUNCTION \S+\.(\w+)\(", source))
+    pages = {id: clause.page.name for id, clause in clauses().items()}
+
+    def link(name: str) -> str:
+        id = ITEMS[name].clauses.split()[0]
+        return f"[`{name}`](contract/{pages[id]}#{id})"
+
+    rows = [
+        (f"**{layer.title}**", layer.summary, ", ".join(map(link, in_layer(key, functions))))
+        for key, layer in LAYERS.items()
+    ]
+    return markdown_table(("Layer", "Purpose", "Calls"), rows)
+
+
+def _call_tables(source: str) -> str:
+    calls = {
+        name: (f"`{name}({_arguments(name, source)})`", item.result, item.python)
         for name, item in ITEMS.items()
         if item.result
-    ]
-    table = markdown_table(("Call", "Result", "Python"), calls)
-    yield with_regions("docs/contract/calls.md", {"calls": table})
+    }
+    return "".join(
+        f"\n## {layer.title}\n" + markdown_table(("Call", "Result", "Python"), rows)
+        for key, layer in LAYERS.items()
+        if (rows := [calls[name] for name in in_layer(key, calls)])
+    )
 
 
 def _clause_table() -> str:

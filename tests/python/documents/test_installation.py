@@ -4,13 +4,16 @@ from __future__ import annotations
 
 import re
 import shlex
+import sqlite3
 import tomllib
+from contextlib import closing
 
 import pytest
 from packaging.requirements import Requirement
 
 import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
+from tests.harness import releases
 from tests.python.helpers import commands
 from tests.python.helpers.manual import BLOCK, ROOT, URL, blocks, run
 from tests.python.helpers.manual import checkout as checkout
@@ -66,3 +69,32 @@ def test_the_piped_installer_and_the_uninstaller_work() -> None:
     [setting] = re.findall(r"^SET alkstore.uninstall.*", PAGE, re.MULTILINE)
     run("psql", f"{setting}\n\\i {script}")
     assert run("psql -At", "SELECT to_regnamespace('alkstore') IS NULL") == "t\n"
+
+
+@pytest.mark.usefixtures("checkout")
+def test_the_committed_installers_match_the_sql_command_and_run_in_the_shells() -> None:
+    run(f"cp {shlex.quote(str(ROOT))}/docs/install/*.sql .")
+    for engine in ("postgres", "sqlite"):
+        run(f"alkstore sql {engine} | cmp - alkstore-{engine}.sql || echo 'run make generate' >&2")
+    shells = re.findall(r"`((\w+(?: app.db)?) (?:-f|<) alkstore-\w+.sql)`", PAGE)
+    checks = re.findall(r"Check the result with `(.*?)`", PAGE)
+    assert len(shells) == 2
+    for (command, shell), check in zip(shells, checks, strict=True):
+        run(command)
+        assert SCHEMA_VERSION in run(shell, check)
+
+
+@pytest.mark.parametrize("in_transaction", [False, True])
+@pytest.mark.parametrize("upgrade", [False, True])
+def test_a_sqlite_editor_runs_the_committed_installer(upgrade: bool, in_transaction: bool) -> None:
+    script = (ROOT / "docs/install/alkstore-sqlite.sql").read_text(encoding="utf-8")
+    if in_transaction:
+        deleted = re.findall(r"`([A-Z ]+;)`", PAGE)
+        kept = [line for line in script.split("\n") if line not in deleted]
+        script = "\n".join(["BEGIN;", *kept, "COMMIT;"])
+    with closing(sqlite3.connect(":memory:")) as editor:
+        editor.executescript(releases.installer("0.19.0", "sqlite") if upgrade else script)
+        editor.execute("INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '7')")
+        editor.executescript(script)
+        found = editor.execute("SELECT version, payload FROM alkstore_version, alkstore_jobs")
+        assert found.fetchall() == [(SCHEMA_VERSION, "7")]

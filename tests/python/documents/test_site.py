@@ -10,6 +10,8 @@ from urllib.parse import unquote
 
 import pytest
 
+from alkstore import installer
+
 ROOT = Path(__file__).parents[3]
 LINK = re.compile(r'<(a|img|script|link)\b[^>]*? (?:href|src)="?([^"> ]+)')
 ANCHOR = re.compile(r'\bid="?([^"> ]+)')
@@ -38,6 +40,13 @@ def test_no_link_is_broken(site: Path) -> None:
             target = target / "index.html" if target.is_dir() else target
             assert target.is_file(), f"{page}: {link}"
             assert not anchor or anchor in anchors[target], f"{page}: {link}"
+
+
+def test_the_installers_can_be_downloaded(site: Path) -> None:
+    page = site / "docs/guides/installation.html"
+    links = [link for _, link in LINK.findall(page.read_text()) if link.endswith(".sql")]
+    downloads = [(page.parent / link).read_bytes() for link in links]
+    assert downloads == [installer(engine).encode() for engine in ("postgres", "sqlite")]
 
 
 @pytest.mark.parametrize(

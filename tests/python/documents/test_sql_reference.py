@@ -13,9 +13,21 @@ import pytest
 
 from alkstore import installer
 from docs.site import sql_reference
-from docs.site.sql_reference import COMMAND, Entry
+from docs.site.sql_reference import COMMAND, ROOT, Entry
+from tests.python.helpers.manual import blocks
 
 Installation = tuple[Any, list[Entry]]
+CORE = [
+    "enqueue",
+    "claim",
+    "heartbeat",
+    "ack",
+    "retry",
+    "release",
+    "fail",
+    "cancel",
+    "sweep_expired",
+]
 
 
 @pytest.fixture
@@ -49,7 +61,35 @@ def test_every_public_object_is_described(engine: str, installation: Installatio
 def test_every_public_object_has_a_section(engine: str, installation: Installation) -> None:
     _, entries = installation
     page = sql_reference.page(engine, entries)
-    assert set(re.findall(r"^### (\w+)$", page, re.M)) == {entry.name for entry in entries}
+    assert set(re.findall(r"^#### (\w+)$", page, re.M)) == {entry.name for entry in entries}
+
+
+def test_every_call_is_in_the_core_or_one_of_five_layers(
+    engine: str, installation: Installation
+) -> None:
+    _, entries = installation
+    calls = {entry.name for entry in entries if entry.signature.startswith(("alkstore.", "INSERT"))}
+    layers = [
+        [name for name in re.findall(r"^#### (\w+)$", section, re.M) if name in calls]
+        for section in sql_reference.page(engine, entries).split("\n## ")
+        if "\n#### " in section
+    ]
+    assert len(layers) == 6
+    assert [name.removeprefix("alkstore_") for name in layers[0]] == CORE
+    assert sorted(name for layer in layers for name in layer) == sorted(calls)
+    if engine == "postgres":
+        contract = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
+        rows = re.findall(r"^\| \*\*.*", contract, re.M)
+        assert [re.findall(r"`(\w+)`", row) for row in rows] == layers
+
+
+def test_the_opening_loop_acknowledges_a_job(engine: str, installation: Installation) -> None:
+    connection, entries = installation
+    enqueue, claim, ack, _ = blocks(sql_reference.page(engine, entries), "sql")[0].split(";")
+    assert connection.execute(enqueue).fetchall() == [(1,)]
+    assert len(connection.execute(claim).fetchall()) == 1
+    assert connection.execute(ack).fetchall() == [(1,)]
+    assert connection.execute(claim).fetchall() == ([] if engine == "postgres" else [("[]",)])
 
 
 def test_every_example_runs(installation: Installation) -> None:

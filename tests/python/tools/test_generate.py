@@ -18,6 +18,7 @@ CREATE OR REPLACE FUNCTION alkstore.poke(queue text) RETURNS boolean RETURN true
     "docs/contract/waiting.md": "\n## [poke]\n",
     catalog.FILE: """
 [Poking.poke]
+layer = "workers"
 clauses = "poke"
 roles = "worker"
 upgrade = { "9.0.0" = "claim" }
@@ -86,6 +87,8 @@ def test_a_new_version_is_reported_by_check_and_then_written(checkout):
         ({"upgrade": {"0.9.0": "clam"}}, "unknown object clam"),
         ({"router": "sleeps"}, "unknown router setting sleeps"),
         ({}, "ack needs a clause"),
+        ({"clauses": "ack"}, "ack needs one of the layers"),
+        ({"clauses": "ack", "layer": "core jobs"}, "ack needs one of the layers"),
     ],
 )
 def test_a_mistake_in_the_catalog_is_reported(monkeypatch, fields, message):

@@ -129,3 +129,20 @@ def test_an_administrator_restores_a_dump_without_owners_and_privileges(pg_url):
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
         run("monitor", "SELECT alkstore.cancel('q', 1)")
     assert_works_and_uninstalls("admin", "admin")
+
+
+@pytest.mark.parametrize(
+    ("wrapper", "newline"),
+    [("{}", "\n"), ("BEGIN;\n{}\nCOMMIT;\n-- sent by the editor", "\r\n")],
+    ids=["alone", "transaction-crlf"],
+)
+@pytest.mark.parametrize("upgrade", [False, True])
+def test_a_sql_editor_runs_the_committed_installer(upgrade, wrapper, newline):
+    script = (ROOT / "docs/install/alkstore-postgres.sql").read_text(encoding="utf-8")
+    query = wrapper.format(script).replace("\n", newline)
+    run("admin", releases.installer("0.19.0", "postgres") if upgrade else query)
+    run("admin", "SELECT alkstore.enqueue('kept', '7')")
+    run("admin", query)
+    claim = "SELECT alkstore.version(), payload::text FROM alkstore.claim('kept', 'editor')"
+    assert run("admin", claim) == [(SCHEMA_VERSION, "7")]
+    assert_works_and_uninstalls("admin", "admin")

@@ -1,0 +1,7574 @@
+-- alkstore 0.21.0 for SQLite (3.38 or later), in one file.
+-- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
+--
+-- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
+-- the statements that clients run. This script installs it, upgrades an earlier release while workers are running, or recreates
+-- missing objects. Several installers may run at once. The journal mode is not changed.
+--
+-- The life of a job
+--
+--   INSERT INTO alkstore_enqueue(queue, payload) VALUES ('emails', '{"to": 7}') RETURNING job_id
+--   INSERT INTO alkstore_claim(queue, worker_id) VALUES ('emails', 'worker-1') RETURNING (SELECT jobs FROM alkstore_claimed_json)
+--   INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id
+--
+-- 1. Enqueue adds a row to __alkstore_job_2 in the producer's transaction. Idle workers notice the commit by polling PRAGMA
+--    data_version. Start reading at queue/tables.sql, which explains the row.
+-- 2. Claim writes a lease into the row and increments its attempt number. The worker commits, runs the job, and extends the
+--    lease with heartbeats.
+-- 3. Ack deletes the row. Retry makes the job pending again after a backoff, and release does so immediately. Fail, or a retry
+--    with no attempts left, moves the job to __alkstore_dead_job.
+-- 4. If the worker crashes, the lease expires. A later claim takes the job as a new attempt, or dead-letters it if it has no
+--    attempts left. An attempt number is never reused, so late calls from the old worker have no effect.
+--
+-- How calls work
+--
+-- SQLite has no stored procedures, so a call is an INSERT into an empty view (SELECT NULL, ... WHERE 0). The view's columns are
+-- the parameters, and its INSTEAD OF INSERT trigger is the body, which reads the arguments from NEW. Views named alkstore_* are
+-- public. Objects named __alkstore_* are internal, and triggers use such views as subroutines. Triggers have no variables or
+-- loops, so a value that is needed twice is passed to a subroutine, and INSERT ... SELECT calls a subroutine once per row.
+--
+-- - RAISE(IGNORE) skips the current row, so RETURNING yields no row. A call reports "no effect" in this way.
+-- - RAISE(ABORT) rejects an invalid argument and undoes only the current statement. The message starts with AK001 invalid_name,
+--   AK002 invalid_payload, AK003 invalid_option or AK004 invalid_spec. Before SQLite 3.47 it must be a literal, which is why
+--   the checks spell out one message per argument.
+-- - RETURNING on a view only echoes the arguments. A call with a larger result stores it in a result table (__alkstore_claimed,
+--   __alkstore_cancelled, __alkstore_deleted, __alkstore_fired, __alkstore_swept or __alkstore_trimmed), which the caller reads
+--   in the same transaction.
+--
+-- Locking
+--
+-- SQLite has one write lock for the whole database. Every call takes it, and holds it until the caller's transaction ends.
+-- There are therefore no row locks and no lock order, and no other connection can change a row between a check and an update,
+-- or overwrite a result table before the caller commits.
+--
+-- Performance rules
+--
+-- - A trigger's cost grows with the size of its body, even when its WHEN clause is false. Rarely needed work therefore goes
+--   into a subroutine, behind a trigger with a short body.
+-- - A call that has nothing to do must not write a page, because every write wakes all workers that watch the file.
+-- - INDEXED BY and CROSS JOIN fix the query plan. Otherwise, statistics that ANALYZE gathered while a table was small can make
+--   SQLite scan it after it has grown.
+-- - Comments inside a CREATE statement are stored in the database and parsed by every new connection. Put long ones above it.
+
+BEGIN IMMEDIATE;
+-- The savepoint makes the installer atomic even where no transaction is open. After an error, roll back.
+SAVEPOINT alkstore_install;
+
+-- Installation checks, the clock and argument validation
+-- The first step of the installer: checks the SQLite version, the encoding and the installed alkstore version.
+--
+-- RAISE is allowed only in triggers, so the installer reports errors differently. A failed check inserts its reason into
+-- __alkstore_install_error, and json_extract('{}', reason) then fails with a JSON path error that quotes the reason. By default
+-- the sqlite3 shell continues after an error, so the row stays in the table and makes core/upgraded.sql roll everything back.
+--
+-- The first statement is a write, because SQLite waits for the write lock only in a transaction that has not read yet. The
+-- table already exists if a caller committed after an error.
+CREATE TABLE IF NOT EXISTS __alkstore_install_error (reason TEXT NOT NULL);
+DELETE FROM main.__alkstore_install_error;
+
+INSERT INTO __alkstore_install_error
+SELECT 'alkstore needs SQLite 3.38 or later; this is SQLite ' || sqlite_version()
+WHERE CAST(substr(sqlite_version(), 3) AS REAL) < 38;
+
+-- Raise this error now, because the statements below use syntax that an older SQLite cannot parse.
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
+
+INSERT INTO __alkstore_install_error
+SELECT 'alkstore needs a database in UTF-8; this one is in ' || encoding
+FROM pragma_encoding
+WHERE encoding <> 'UTF-8';
+
+-- `alkstore move` disables the database by replacing its clock view. Restoring the clock would let the moved jobs run twice.
+INSERT INTO __alkstore_install_error
+SELECT 'the jobs of this file have moved to PostgreSQL'
+FROM sqlite_schema
+WHERE name = '__alkstore_clock' AND instr(sql, 'moved to PostgreSQL');
+
+-- Reject a downgrade. The versions are compared as arrays of numbers, because 0.10.0 is later than 0.9.0.
+INSERT INTO __alkstore_install_error
+SELECT 'alkstore ' || found || ' is already installed and cannot be downgraded to ' || new_version
+FROM (
+  SELECT
+    version AS found, '[' || replace(version, '.', ',') || ']' AS f,
+    new_version, '[' || replace(new_version, '.', ',') || ']' AS n
+  FROM (
+    -- Read from the view's text, because a query on a view that does not exist would fail.
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.21.0' AS new_version
+    FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
+WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
+
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
+
+-- Stops the installer if a table with user data has been dropped, unless the caller has accepted the loss:
+--
+--   CREATE TEMP TABLE alkstore_accept_data_loss (yes)
+--
+-- A table counts as lost only if both the version number and the remaining objects show that the database once had it. The
+-- number alone is not enough, because a failed 0.4.1 installer could commit it without its schema. `had` is the lower of the
+-- two estimates, encoded as major * 1000 + minor. Without a version number, the objects alone decide.
+--
+-- The Python package extracts the query of `lost` by regular expression and runs it too (engines/sqlite/inspection.py).
+INSERT INTO __alkstore_install_error
+WITH lost(name, holds) AS (
+  -- since: the minor version that added the table. successor: the table that an upgrade moves its rows to.
+  WITH data(name, holds, since, successor) AS (VALUES
+    ('__alkstore_job', 'jobs', 1, '__alkstore_job_2'),
+    ('__alkstore_job_2', 'jobs', 2, NULL),
+    ('__alkstore_dead_job', 'dead jobs', 1, NULL),
+    ('__alkstore_payload', 'large payloads', 1, NULL),
+    ('__alkstore_key', 'job keys', 3, NULL),
+    ('__alkstore_paused_queue', 'paused queues', 3, NULL),
+    ('__alkstore_schedule', 'schedules', 1, '__alkstore_schedule_2'),
+    ('__alkstore_schedule_2', 'schedules', 3, NULL),
+    ('__alkstore_event', 'events', 3, NULL),
+    ('__alkstore_consumer', 'consumer offsets', 3, NULL),
+    ('__alkstore_setting', 'settings', 5, NULL),
+    ('__alkstore_queue_limit', 'queue limits', 8, NULL),
+    ('__alkstore_schedule_detail', 'schedule options', 10, NULL),
+    ('__alkstore_planned_run', 'planned runs', 10, NULL),
+    ('__alkstore_queue_setting', 'queue settings', 11, NULL),
+    ('__alkstore_attempt', 'history', 11, NULL),
+    ('__alkstore_child', 'batches', 11, NULL),
+    ('__alkstore_inherited_limit', 'tenant limits', 12, NULL),
+    ('__alkstore_schedule_state', 'schedule status', 13, NULL),
+    ('__alkstore_notice', 'notices', 13, NULL),
+    ('__alkstore_batch', 'batch counts', 14, NULL),
+    ('__alkstore_ended_batch', 'batch history', 14, NULL),
+    ('__alkstore_status', 'progress and results', 14, NULL)),
+  ours AS MATERIALIZED (SELECT type, name, sql FROM sqlite_schema WHERE name GLOB '__alkstore_*' OR name GLOB 'alkstore_*'),
+  had(minor) AS MATERIALIZED (
+    SELECT min(
+      (SELECT max(d.since) FROM data d WHERE EXISTS (SELECT 1 FROM ours o WHERE instr(o.sql, d.name))),
+      coalesce((
+        SELECT CAST(version AS INTEGER) * 1000 + CAST(substr(version, 3) AS INTEGER)
+        FROM (SELECT substr(sql, instr(sql, '''') + 1) AS version FROM ours WHERE name = 'alkstore_version')), 1000)))
+  SELECT d.name, d.holds FROM data d, had
+  WHERE d.since <= had.minor
+    AND NOT EXISTS (SELECT 1 FROM ours o WHERE o.type = 'table' AND o.name IN (d.name, d.successor))
+    AND NOT EXISTS (SELECT 1 FROM data s WHERE s.name = d.successor AND s.since <= had.minor)
+  ORDER BY d.name
+)
+SELECT 'alkstore tables are missing: ' || group_concat(name || ' (' || holds || ')', ', ')
+  || '. Their rows are lost unless you restore them from a backup. To continue with empty tables, run'
+  || ' CREATE TEMP TABLE alkstore_accept_data_loss (yes) on this connection and install again'
+FROM lost
+WHERE NOT EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+GROUP BY NULL;  -- yields no row if nothing is lost
+
+-- The user has to drop a damaged index: SQL cannot drop one conditionally, and rebuilding it on every run would block writers.
+INSERT INTO __alkstore_install_error
+SELECT 'index ' || name || ' has lost its sort order, as after loading a schema.rb. Run DROP INDEX ' || name || ' and install again'
+FROM sqlite_schema WHERE name = '__alkstore_job_2_ready' AND NOT instr(upper(sql), ' DESC');
+
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
+
+-- Version 0 stands for "not installed" until core/upgraded.sql writes the real one. If a caller commits a failed first installation,
+-- the tables that it did not reach are then not reported as lost.
+CREATE VIEW IF NOT EXISTS alkstore_version(version) AS SELECT '0';
+
+-- Drops all views and triggers, so that the following files can create the current ones. Tables that hold data are kept.
+--
+-- The lists below name every view of every release, except alkstore_version (see core/upgraded.sql). Dropping a view or
+-- table drops its triggers, so only the triggers on tables that are kept are listed.
+
+-- Stop if the user has objects that the installer would destroy or break: triggers on an object that is dropped here, and
+-- anything that refers to a table that a script in upgrades/ replaces.
+INSERT INTO __alkstore_install_error
+WITH replaced(name) AS (
+  VALUES ('alkstore_enqueue')
+  UNION ALL
+  SELECT name FROM sqlite_schema WHERE type = 'view' AND ltrim(name, '_') GLOB 'alkstore_*')
+SELECT 'these objects depend on objects that the installer replaces. Drop them, install, and create them again: ' || group_concat(name, ', ')
+FROM sqlite_schema
+WHERE name NOT GLOB '__alkstore_*' AND name NOT IN replaced AND (
+  type = 'trigger' AND tbl_name COLLATE NOCASE IN replaced
+  OR lower(sql) || ' ' GLOB '*__alkstore_job[^_a-z0-9]*'
+  OR lower(sql) || ' ' GLOB '*__alkstore_schedule[^_a-z0-9]*')
+GROUP BY NULL;  -- yields no row if there are no such objects
+
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
+
+-- The sqlite3 shell may have continued after an error that ended the transaction. This savepoint then opens a new one, which
+-- core/upgraded.sql rolls back. Each script in upgrades/ does the same before it drops a table.
+SAVEPOINT alkstore;
+
+-- alkstore_enqueue is a table but holds no rows, so it is replaced like a view. Its AUTOINCREMENT counter issues the job IDs
+-- and must survive, so the counter is renamed here and queue/enqueue.sql renames it back.
+CREATE TABLE IF NOT EXISTS alkstore_enqueue (job_id INTEGER PRIMARY KEY AUTOINCREMENT);
+UPDATE main.sqlite_sequence SET name = '__alkstore_enqueue' WHERE name = 'alkstore_enqueue';
+DROP TABLE main.alkstore_enqueue;
+
+-- Views that only earlier releases have. `make lint` reports one that is missing here.
+DROP VIEW IF EXISTS main.__alkstore_check_job;
+DROP VIEW IF EXISTS main.__alkstore_check_ttl;
+DROP VIEW IF EXISTS main.__alkstore_due_boundary;
+DROP VIEW IF EXISTS main.__alkstore_swept_with;
+
+-- Generated by make generate: views and triggers
+DROP VIEW IF EXISTS main.__alkstore_acquire_lock;
+DROP VIEW IF EXISTS main.__alkstore_add_activity;
+DROP VIEW IF EXISTS main.__alkstore_add_child;
+DROP VIEW IF EXISTS main.__alkstore_add_keys;
+DROP VIEW IF EXISTS main.__alkstore_add_receipt;
+DROP VIEW IF EXISTS main.__alkstore_add_task_period;
+DROP VIEW IF EXISTS main.__alkstore_admit;
+DROP VIEW IF EXISTS main.__alkstore_admit_shared;
+DROP VIEW IF EXISTS main.__alkstore_allowance;
+DROP VIEW IF EXISTS main.__alkstore_awaited;
+DROP VIEW IF EXISTS main.__alkstore_backlog_of;
+DROP VIEW IF EXISTS main.__alkstore_batch_counts;
+DROP VIEW IF EXISTS main.__alkstore_batch_move;
+DROP VIEW IF EXISTS main.__alkstore_batch_state;
+DROP VIEW IF EXISTS main.__alkstore_before_ack;
+DROP VIEW IF EXISTS main.__alkstore_before_cancel;
+DROP VIEW IF EXISTS main.__alkstore_bury;
+DROP VIEW IF EXISTS main.__alkstore_cancel;
+DROP VIEW IF EXISTS main.__alkstore_cancel_batch;
+DROP VIEW IF EXISTS main.__alkstore_cancellable;
+DROP VIEW IF EXISTS main.__alkstore_charge_limit;
+DROP VIEW IF EXISTS main.__alkstore_check_calendar;
+DROP VIEW IF EXISTS main.__alkstore_check_consumer;
+DROP VIEW IF EXISTS main.__alkstore_check_count;
+DROP VIEW IF EXISTS main.__alkstore_check_histogram;
+DROP VIEW IF EXISTS main.__alkstore_check_interval;
+DROP VIEW IF EXISTS main.__alkstore_check_keys;
+DROP VIEW IF EXISTS main.__alkstore_check_limit;
+DROP VIEW IF EXISTS main.__alkstore_check_name;
+DROP VIEW IF EXISTS main.__alkstore_check_option;
+DROP VIEW IF EXISTS main.__alkstore_check_options;
+DROP VIEW IF EXISTS main.__alkstore_check_outcome;
+DROP VIEW IF EXISTS main.__alkstore_check_payload;
+DROP VIEW IF EXISTS main.__alkstore_check_public_name;
+DROP VIEW IF EXISTS main.__alkstore_check_request;
+DROP VIEW IF EXISTS main.__alkstore_check_stream_name;
+DROP VIEW IF EXISTS main.__alkstore_check_target;
+DROP VIEW IF EXISTS main.__alkstore_check_task;
+DROP VIEW IF EXISTS main.__alkstore_claim;
+DROP VIEW IF EXISTS main.__alkstore_claim_fitting;
+DROP VIEW IF EXISTS main.__alkstore_claim_job;
+DROP VIEW IF EXISTS main.__alkstore_claimable;
+DROP VIEW IF EXISTS main.__alkstore_clock;
+DROP VIEW IF EXISTS main.__alkstore_count_deleted;
+DROP VIEW IF EXISTS main.__alkstore_current_limits;
+DROP VIEW IF EXISTS main.__alkstore_delete_batch;
+DROP VIEW IF EXISTS main.__alkstore_delete_receipt;
+DROP VIEW IF EXISTS main.__alkstore_delete_record;
+DROP VIEW IF EXISTS main.__alkstore_delete_sample;
+DROP VIEW IF EXISTS main.__alkstore_discard;
+DROP VIEW IF EXISTS main.__alkstore_doctor_batches;
+DROP VIEW IF EXISTS main.__alkstore_doctor_clients;
+DROP VIEW IF EXISTS main.__alkstore_doctor_dead_jobs;
+DROP VIEW IF EXISTS main.__alkstore_doctor_declined;
+DROP VIEW IF EXISTS main.__alkstore_doctor_history;
+DROP VIEW IF EXISTS main.__alkstore_doctor_job_groups;
+DROP VIEW IF EXISTS main.__alkstore_doctor_live_jobs;
+DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;
+DROP VIEW IF EXISTS main.__alkstore_end_batch;
+DROP VIEW IF EXISTS main.__alkstore_end_child;
+DROP VIEW IF EXISTS main.__alkstore_end_status;
+DROP VIEW IF EXISTS main.__alkstore_erase_after;
+DROP VIEW IF EXISTS main.__alkstore_erase_batch;
+DROP VIEW IF EXISTS main.__alkstore_erase_job;
+DROP VIEW IF EXISTS main.__alkstore_erase_setting;
+DROP VIEW IF EXISTS main.__alkstore_erase_settings;
+DROP VIEW IF EXISTS main.__alkstore_erase_window;
+DROP VIEW IF EXISTS main.__alkstore_fire;
+DROP VIEW IF EXISTS main.__alkstore_fire_latest;
+DROP VIEW IF EXISTS main.__alkstore_fire_schedule;
+DROP VIEW IF EXISTS main.__alkstore_forget_attempt;
+DROP VIEW IF EXISTS main.__alkstore_forget_batch;
+DROP VIEW IF EXISTS main.__alkstore_forget_child;
+DROP VIEW IF EXISTS main.__alkstore_forget_event;
+DROP VIEW IF EXISTS main.__alkstore_forget_status;
+DROP VIEW IF EXISTS main.__alkstore_free_task_name;
+DROP VIEW IF EXISTS main.__alkstore_held;
+DROP VIEW IF EXISTS main.__alkstore_held_queues;
+DROP VIEW IF EXISTS main.__alkstore_inherit_limit;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_claim;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_death;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_due;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_error;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_expiry;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_queue_death;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_serial_key;
+DROP VIEW IF EXISTS main.__alkstore_keep_status;
+DROP VIEW IF EXISTS main.__alkstore_mark_batch;
+DROP VIEW IF EXISTS main.__alkstore_merge_task_period;
+DROP VIEW IF EXISTS main.__alkstore_merge_tasks;
+DROP VIEW IF EXISTS main.__alkstore_missing;
+DROP VIEW IF EXISTS main.__alkstore_move;
+DROP VIEW IF EXISTS main.__alkstore_move_to;
+DROP VIEW IF EXISTS main.__alkstore_next_due_of;
+DROP VIEW IF EXISTS main.__alkstore_offer;
+DROP VIEW IF EXISTS main.__alkstore_offer_allowed;
+DROP VIEW IF EXISTS main.__alkstore_offer_once;
+DROP VIEW IF EXISTS main.__alkstore_past_activity;
+DROP VIEW IF EXISTS main.__alkstore_plan;
+DROP VIEW IF EXISTS main.__alkstore_postpone;
+DROP VIEW IF EXISTS main.__alkstore_promote;
+DROP VIEW IF EXISTS main.__alkstore_prune_check_ins;
+DROP VIEW IF EXISTS main.__alkstore_prune_inherited_limits;
+DROP VIEW IF EXISTS main.__alkstore_prune_locks;
+DROP VIEW IF EXISTS main.__alkstore_purge_range;
+DROP VIEW IF EXISTS main.__alkstore_purge_window;
+DROP VIEW IF EXISTS main.__alkstore_queue_spans;
+DROP VIEW IF EXISTS main.__alkstore_queues;
+DROP VIEW IF EXISTS main.__alkstore_record_admitted;
+DROP VIEW IF EXISTS main.__alkstore_record_attempt;
+DROP VIEW IF EXISTS main.__alkstore_record_skips;
+DROP VIEW IF EXISTS main.__alkstore_record_tasks;
+DROP VIEW IF EXISTS main.__alkstore_refuse_payload;
+DROP VIEW IF EXISTS main.__alkstore_rejoin_batch;
+DROP VIEW IF EXISTS main.__alkstore_release;
+DROP VIEW IF EXISTS main.__alkstore_replace_job;
+DROP VIEW IF EXISTS main.__alkstore_rewind;
+DROP VIEW IF EXISTS main.__alkstore_rewrite;
+DROP VIEW IF EXISTS main.__alkstore_sample_backlog;
+DROP VIEW IF EXISTS main.__alkstore_save_scan;
+DROP VIEW IF EXISTS main.__alkstore_save_schedule;
+DROP VIEW IF EXISTS main.__alkstore_save_status;
+DROP VIEW IF EXISTS main.__alkstore_schedule_clocks;
+DROP VIEW IF EXISTS main.__alkstore_schedule_failed;
+DROP VIEW IF EXISTS main.__alkstore_schedule_set;
+DROP VIEW IF EXISTS main.__alkstore_send_notice;
+DROP VIEW IF EXISTS main.__alkstore_set_claim_stop;
+DROP VIEW IF EXISTS main.__alkstore_settle;
+DROP VIEW IF EXISTS main.__alkstore_skip_until;
+DROP VIEW IF EXISTS main.__alkstore_start_deleting;
+DROP VIEW IF EXISTS main.__alkstore_store_limit;
+DROP VIEW IF EXISTS main.__alkstore_sweep_expired;
+DROP VIEW IF EXISTS main.__alkstore_sweep_step;
+DROP VIEW IF EXISTS main.__alkstore_take;
+DROP VIEW IF EXISTS main.__alkstore_take_over;
+DROP VIEW IF EXISTS main.__alkstore_trim_stream;
+DROP VIEW IF EXISTS main.__alkstore_walk_batch;
+DROP VIEW IF EXISTS main.alkstore_ack;
+DROP VIEW IF EXISTS main.alkstore_ack_batch;
+DROP VIEW IF EXISTS main.alkstore_ack_with_results;
+DROP VIEW IF EXISTS main.alkstore_acquire_lock;
+DROP VIEW IF EXISTS main.alkstore_active_tenants;
+DROP VIEW IF EXISTS main.alkstore_activity;
+DROP VIEW IF EXISTS main.alkstore_add_children;
+DROP VIEW IF EXISTS main.alkstore_backlog_history;
+DROP VIEW IF EXISTS main.alkstore_batches;
+DROP VIEW IF EXISTS main.alkstore_cancel;
+DROP VIEW IF EXISTS main.alkstore_cancel_batch;
+DROP VIEW IF EXISTS main.alkstore_cancelled;
+DROP VIEW IF EXISTS main.alkstore_check_in;
+DROP VIEW IF EXISTS main.alkstore_check_in_tasks;
+DROP VIEW IF EXISTS main.alkstore_check_out;
+DROP VIEW IF EXISTS main.alkstore_child_jobs;
+DROP VIEW IF EXISTS main.alkstore_child_results;
+DROP VIEW IF EXISTS main.alkstore_claim;
+DROP VIEW IF EXISTS main.alkstore_claim_job;
+DROP VIEW IF EXISTS main.alkstore_claim_stop;
+DROP VIEW IF EXISTS main.alkstore_claim_with_capacity;
+DROP VIEW IF EXISTS main.alkstore_claim_with_key_prefetch;
+DROP VIEW IF EXISTS main.alkstore_claimed;
+DROP VIEW IF EXISTS main.alkstore_claimed_brief;
+DROP VIEW IF EXISTS main.alkstore_claimed_json;
+DROP VIEW IF EXISTS main.alkstore_consumers;
+DROP VIEW IF EXISTS main.alkstore_dead_job_details;
+DROP VIEW IF EXISTS main.alkstore_dead_jobs;
+DROP VIEW IF EXISTS main.alkstore_debounce;
+DROP VIEW IF EXISTS main.alkstore_debounced;
+DROP VIEW IF EXISTS main.alkstore_deleted;
+DROP VIEW IF EXISTS main.alkstore_discard;
+DROP VIEW IF EXISTS main.alkstore_doctor;
+DROP VIEW IF EXISTS main.alkstore_end_claims;
+DROP VIEW IF EXISTS main.alkstore_erase_tenant;
+DROP VIEW IF EXISTS main.alkstore_events;
+DROP VIEW IF EXISTS main.alkstore_extend_calendar;
+DROP VIEW IF EXISTS main.alkstore_fail;
+DROP VIEW IF EXISTS main.alkstore_find_claims;
+DROP VIEW IF EXISTS main.alkstore_finished_job_details;
+DROP VIEW IF EXISTS main.alkstore_fire_schedules;
+DROP VIEW IF EXISTS main.alkstore_fired;
+DROP VIEW IF EXISTS main.alkstore_heartbeat;
+DROP VIEW IF EXISTS main.alkstore_job_history;
+DROP VIEW IF EXISTS main.alkstore_jobs;
+DROP VIEW IF EXISTS main.alkstore_lead_schedules;
+DROP VIEW IF EXISTS main.alkstore_limit_usage;
+DROP VIEW IF EXISTS main.alkstore_limits;
+DROP VIEW IF EXISTS main.alkstore_live_job_details;
+DROP VIEW IF EXISTS main.alkstore_locks;
+DROP VIEW IF EXISTS main.alkstore_messages;
+DROP VIEW IF EXISTS main.alkstore_next_due;
+DROP VIEW IF EXISTS main.alkstore_notices;
+DROP VIEW IF EXISTS main.alkstore_notify;
+DROP VIEW IF EXISTS main.alkstore_parents;
+DROP VIEW IF EXISTS main.alkstore_pause;
+DROP VIEW IF EXISTS main.alkstore_pause_schedule;
+DROP VIEW IF EXISTS main.alkstore_payload_limit;
+DROP VIEW IF EXISTS main.alkstore_planned_runs;
+DROP VIEW IF EXISTS main.alkstore_publish;
+DROP VIEW IF EXISTS main.alkstore_purge_history;
+DROP VIEW IF EXISTS main.alkstore_queue_settings;
+DROP VIEW IF EXISTS main.alkstore_queue_stats;
+DROP VIEW IF EXISTS main.alkstore_queue_totals;
+DROP VIEW IF EXISTS main.alkstore_release;
+DROP VIEW IF EXISTS main.alkstore_release_lock;
+DROP VIEW IF EXISTS main.alkstore_renew_lock;
+DROP VIEW IF EXISTS main.alkstore_replace_job;
+DROP VIEW IF EXISTS main.alkstore_reschedule;
+DROP VIEW IF EXISTS main.alkstore_resign_schedules;
+DROP VIEW IF EXISTS main.alkstore_resume;
+DROP VIEW IF EXISTS main.alkstore_resume_schedule;
+DROP VIEW IF EXISTS main.alkstore_retry;
+DROP VIEW IF EXISTS main.alkstore_revive;
+DROP VIEW IF EXISTS main.alkstore_save_offset;
+DROP VIEW IF EXISTS main.alkstore_schedule;
+DROP VIEW IF EXISTS main.alkstore_schedule_details;
+DROP VIEW IF EXISTS main.alkstore_schedule_status;
+DROP VIEW IF EXISTS main.alkstore_schedules;
+DROP VIEW IF EXISTS main.alkstore_set_dead_notice;
+DROP VIEW IF EXISTS main.alkstore_set_history;
+DROP VIEW IF EXISTS main.alkstore_set_limit;
+DROP VIEW IF EXISTS main.alkstore_set_payload_limit;
+DROP VIEW IF EXISTS main.alkstore_set_progress;
+DROP VIEW IF EXISTS main.alkstore_set_result;
+DROP VIEW IF EXISTS main.alkstore_set_schedule;
+DROP VIEW IF EXISTS main.alkstore_set_shared_limit;
+DROP VIEW IF EXISTS main.alkstore_settle_batch;
+DROP VIEW IF EXISTS main.alkstore_shared_limits;
+DROP VIEW IF EXISTS main.alkstore_status;
+DROP VIEW IF EXISTS main.alkstore_streams;
+DROP VIEW IF EXISTS main.alkstore_subscribe;
+DROP VIEW IF EXISTS main.alkstore_sweep_expired;
+DROP VIEW IF EXISTS main.alkstore_swept;
+DROP VIEW IF EXISTS main.alkstore_task_activity;
+DROP VIEW IF EXISTS main.alkstore_task_stats;
+DROP VIEW IF EXISTS main.alkstore_tenant_stats;
+DROP VIEW IF EXISTS main.alkstore_trigger_run;
+DROP VIEW IF EXISTS main.alkstore_trigger_schedule;
+DROP VIEW IF EXISTS main.alkstore_trim_stream;
+DROP VIEW IF EXISTS main.alkstore_trimmed;
+DROP VIEW IF EXISTS main.alkstore_unread;
+DROP VIEW IF EXISTS main.alkstore_unschedule;
+DROP VIEW IF EXISTS main.alkstore_unsubscribe;
+DROP VIEW IF EXISTS main.alkstore_workers;
+DROP TRIGGER IF EXISTS main.__alkstore_key_dead;
+DROP TRIGGER IF EXISTS main.__alkstore_key_gone;
+DROP TRIGGER IF EXISTS main.__alkstore_key_new;
+DROP TRIGGER IF EXISTS main.__alkstore_key_notice;
+DROP TRIGGER IF EXISTS main.__alkstore_key_related;
+-- End of generated lines
+
+-- The current time in Unix seconds. Every call reads the time from this view, so that tests can replace it.
+CREATE VIEW IF NOT EXISTS __alkstore_clock(now) AS SELECT unixepoch();
+
+-- Validation of names.
+
+-- Raises AK001 unless `name` is text of 1 to 255 bytes without NUL. `what` is the argument to mention in the error message, and
+-- must be one of the cases below. The lower limit for outbox names is enforced in outbox/outbox.sql.
+CREATE VIEW IF NOT EXISTS __alkstore_check_name(what, name) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_name_call INSTEAD OF INSERT ON __alkstore_check_name
+WHEN typeof(NEW.name) <> 'text' OR NEW.name = '' OR length(CAST(NEW.name AS BLOB)) > 255
+  OR instr(CAST(NEW.name AS BLOB), x'00') > 0
+BEGIN
+  SELECT CASE NEW.what
+    WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must be text of 1 to 255 bytes without NUL')
+    WHEN 'tenant' THEN RAISE(ABORT, 'AK001 invalid_name: tenant must be text of 1 to 255 bytes without NUL')
+    WHEN 'worker_id' THEN RAISE(ABORT, 'AK001 invalid_name: worker_id must be text of 1 to 255 bytes without NUL')
+    WHEN 'instance' THEN RAISE(ABORT, 'AK001 invalid_name: instance must be text of 1 to 255 bytes without NUL')
+    WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
+    WHEN 'owner' THEN RAISE(ABORT, 'AK001 invalid_name: owner must be text of 1 to 255 bytes without NUL')
+    WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must be text of 1 to 237 bytes without NUL')
+    WHEN 'unique_key' THEN RAISE(ABORT, 'AK001 invalid_name: unique_key must be text of 1 to 255 bytes without NUL')
+    WHEN 'serial_key' THEN RAISE(ABORT, 'AK001 invalid_name: serial_key must be text of 1 to 255 bytes without NUL')
+  END;
+END;
+
+-- Like __alkstore_check_name, but also rejects the prefix __alkstore_, which is reserved for outbox queues and the scheduler's
+-- lock.
+CREATE VIEW IF NOT EXISTS __alkstore_check_public_name(what, name) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_public_name_call INSTEAD OF INSERT ON __alkstore_check_public_name
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES (NEW.what, NEW.name);
+  SELECT CASE NEW.what
+    WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
+    WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must not start with the reserved prefix __alkstore_')
+    WHEN 'child_queue' THEN RAISE(ABORT, 'AK001 invalid_name: child_queue must not start with the reserved prefix __alkstore_')
+    WHEN 'tenant' THEN RAISE(ABORT, 'AK001 invalid_name: tenant must not start with the reserved prefix __alkstore_')
+    WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must not start with the reserved prefix __alkstore_')
+    WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must not start with the reserved prefix __alkstore_')
+  END
+  WHERE substr(NEW.name, 1, 11) = '__alkstore_';
+END;
+
+-- Validation of numeric arguments. NULL means that the argument was omitted, and passes.
+--
+-- JavaScript drivers bind every number as REAL, and PHP and Perl bind it as TEXT. A value of any type is therefore accepted if
+-- it equals its own cast to INTEGER. Column affinity and arithmetic convert it later. The bound 2147483647 is the largest value
+-- of PostgreSQL's integer type, so that both engines accept the same arguments.
+
+-- Raises AK003 unless `value` is a whole number from `least` to `greatest`. A NULL bound is not checked. `name` selects the
+-- error message, and must be one of the cases below. Callers make an argument mandatory by replacing NULL with a value that is
+-- out of range.
+CREATE VIEW IF NOT EXISTS __alkstore_check_option(name, value, least, greatest) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_option_call INSTEAD OF INSERT ON __alkstore_check_option
+WHEN CAST(NEW.value AS INTEGER) IS NOT NEW.value OR CAST(NEW.value AS INTEGER) NOT BETWEEN NEW.least AND NEW.greatest
+BEGIN
+  SELECT CASE NEW.name
+    WHEN 'n' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number')
+    WHEN 'batch size' THEN RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
+    WHEN 'delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
+    WHEN 'extend_s' THEN RAISE(ABORT, 'AK003 invalid_option: extend_s must be a whole number from 1 to 2147483647')
+    WHEN 'concurrency' THEN RAISE(ABORT, 'AK003 invalid_option: concurrency must be a whole number from 1 to 1000')
+    WHEN 'rate' THEN RAISE(ABORT, 'AK003 invalid_option: rate must be a whole number from 1 to 1000000')
+    WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
+    WHEN 'capacity' THEN RAISE(ABORT, 'AK003 invalid_option: capacity must be a whole number from 0 to 2147483647')
+    WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
+    WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
+    WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
+    WHEN 'keep_s' THEN RAISE(ABORT, 'AK003 invalid_option: keep_s must be a whole number from 1 to 2147483647')
+    WHEN 'max_delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: max_delay_s must be a whole number from 0 to 2147483647')
+    WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
+  END;
+END;
+
+-- Raises AK003 if an option of a job is invalid. The bounds of run_at are the first second of year 1 and the last of year 9999.
+CREATE VIEW IF NOT EXISTS __alkstore_check_options(
+  delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_options_call INSTEAD OF INSERT ON __alkstore_check_options
+WHEN coalesce(
+  NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
+  NEW.dead_letter_retention_s) IS NOT NULL
+BEGIN
+  SELECT CASE
+    WHEN w.delay_s IS NOT NEW.delay_s OR w.delay_s NOT BETWEEN 0 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: delay_s must be a whole number from 0 to 2147483647')
+    WHEN w.run_at IS NOT NEW.run_at OR w.run_at NOT BETWEEN -62135596800 AND 253402300799 THEN
+      RAISE(ABORT, 'AK003 invalid_option: run_at must be a Unix timestamp in seconds, in the years 1 to 9999')
+    WHEN w.priority IS NOT NEW.priority OR w.priority NOT BETWEEN -2147483648 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: priority must be a whole number from -2147483648 to 2147483647')
+    WHEN w.expires_s IS NOT NEW.expires_s OR w.expires_s NOT BETWEEN 1 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: expires_s must be a whole number from 1 to 2147483647')
+    WHEN w.max_attempts IS NOT NEW.max_attempts OR w.max_attempts NOT BETWEEN 1 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: max_attempts must be a whole number from 1 to 2147483647')
+    WHEN w.visibility_timeout_s IS NOT NEW.visibility_timeout_s OR w.visibility_timeout_s NOT BETWEEN 1 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: visibility_timeout_s must be a whole number from 1 to 2147483647')
+    WHEN w.backoff_base_s IS NOT NEW.backoff_base_s OR w.backoff_base_s NOT BETWEEN 0 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: backoff_base_s must be a whole number from 0 to 2147483647')
+    WHEN w.dead_letter_retention_s IS NOT NEW.dead_letter_retention_s
+      OR w.dead_letter_retention_s NOT BETWEEN 0 AND 2147483647 THEN
+      RAISE(ABORT, 'AK003 invalid_option: dead_letter_retention_s must be a whole number from 0 to 2147483647')
+  END
+  FROM (
+    SELECT
+      CAST(NEW.delay_s AS INTEGER) AS delay_s, CAST(NEW.run_at AS INTEGER) AS run_at, CAST(NEW.priority AS INTEGER) AS priority,
+      CAST(NEW.expires_s AS INTEGER) AS expires_s, CAST(NEW.max_attempts AS INTEGER) AS max_attempts,
+      CAST(NEW.visibility_timeout_s AS INTEGER) AS visibility_timeout_s, CAST(NEW.backoff_base_s AS INTEGER) AS backoff_base_s,
+      CAST(NEW.dead_letter_retention_s AS INTEGER) AS dead_letter_retention_s) w;
+END;
+
+-- The payload limit, and the validation of new payloads.
+--
+-- Changes: __alkstore_setting (alkstore_set_payload_limit only).
+
+-- Settings of the whole installation. A setting at its default has no row.
+CREATE TABLE IF NOT EXISTS __alkstore_setting (
+  name  TEXT PRIMARY KEY,
+  value INTEGER NOT NULL
+) WITHOUT ROWID;
+
+-- alkstore_payload_limit: Shows, as `max_bytes`, the maximum size in bytes of the payload of a new job, schedule or
+-- event. The limit is 67108864 (64 MiB) unless `alkstore_set_payload_limit` has raised it.
+--
+-- Example:
+--   SELECT max_bytes FROM alkstore_payload_limit;
+CREATE VIEW IF NOT EXISTS alkstore_payload_limit(max_bytes) AS
+SELECT coalesce((SELECT value FROM __alkstore_setting WHERE name = 'payload_limit'), 67108864);
+
+-- alkstore_set_payload_limit: Sets the payload limit of this installation. Stored payloads are not affected.
+--
+-- - `max_bytes`: from 67108864 (64 MiB) to 268435456 (256 MiB). NULL restores the default of 64 MiB.
+--
+-- Errors: AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_payload_limit(max_bytes) VALUES (134217728);
+CREATE VIEW IF NOT EXISTS alkstore_set_payload_limit(max_bytes) AS SELECT NULL WHERE 0;
+
+-- The limit cannot go below the default, so that checking a payload of up to 64 MiB never has to read the settings. It cannot
+-- go above 256 MiB, because a claim is returned as one JSON text of at most 1 GB, in which escaping can double the payload.
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_payload_limit_call INSTEAD OF INSERT ON alkstore_set_payload_limit
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: max_bytes must be a whole number from 67108864 to 268435456')
+  WHERE CAST(NEW.max_bytes AS INTEGER) IS NOT NEW.max_bytes OR CAST(NEW.max_bytes AS INTEGER) NOT BETWEEN 67108864 AND 268435456;
+  DELETE FROM __alkstore_setting WHERE name = 'payload_limit' AND value IS NOT CAST(NEW.max_bytes AS INTEGER);
+  INSERT INTO __alkstore_setting(name, value)
+  SELECT 'payload_limit', NEW.max_bytes FROM alkstore_payload_limit WHERE CAST(NEW.max_bytes AS INTEGER) <> max_bytes;
+END;
+
+-- Raises AK002 unless `payload` is valid JSON within the size limit. The WHEN clause accepts the common case, and passes
+-- everything else to __alkstore_refuse_payload.
+--
+-- A REAL payload needs care. JavaScript drivers bind every number as REAL, and SQLite's own conversion to text appends '.0' and
+-- may keep only 15 digits. SQLite has no SQL-defined functions, so each call that takes a payload repeats one
+-- expression, which prints:
+-- - a whole number as an integer,
+-- - a short decimal with 15 digits. Scaling by a power of ten, rounding and dividing proves that 15 are enough, because IEEE
+--   division is correctly rounded. Parsing the text would not prove it, because SQLite's parser can be off by one bit,
+-- - any other fraction with 17 digits, which identify every double.
+-- Magnitudes from 2^53 up are rejected because the client may already have rounded an ID. Those below 1e-20 are rejected
+-- because some SQLite versions print them incorrectly.
+CREATE VIEW IF NOT EXISTS __alkstore_check_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_check_payload
+WHEN typeof(NEW.payload) NOT IN ('text', 'integer') OR length(CAST(NEW.payload AS BLOB)) > 67108864
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
+BEGIN
+  INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
+END;
+
+-- Raises the error that describes the payload's defect. Large JSON within a raised limit, and a REAL that can be printed
+-- exactly, pass. This is a separate trigger to keep the common path short (see "Performance rules" in install.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_refuse_payload_call INSTEAD OF INSERT ON __alkstore_refuse_payload
+BEGIN
+  SELECT CASE
+    -- Reading the digits back catches builds that print with too little precision.
+    WHEN typeof(NEW.payload) = 'real' AND NEW.payload <> 0 AND (
+      abs(NEW.payload) NOT BETWEEN 1e-20 AND 9007199254740991
+      OR NEW.payload NOT IN (round(NEW.payload), CAST(printf('%.15g', NEW.payload) AS REAL), CAST(printf('%!.17g', NEW.payload) AS REAL))) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is a floating-point number that cannot be stored exactly (its magnitude must be from 1e-20 to 2^53 - 1); pass it as JSON text')
+    WHEN length(CAST(NEW.payload AS BLOB)) > (SELECT max_bytes FROM alkstore_payload_limit) THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is larger than the limit, which is 67108864 bytes unless alkstore_set_payload_limit has raised it')
+    WHEN typeof(NEW.payload) IN ('null', 'blob') OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+    WHEN json_valid(CAST(NEW.payload AS TEXT)) THEN NULL
+    -- json_valid does not say why it fails. It accepts at least 1000 levels, so with fewer brackets the depth is not the cause.
+    WHEN length(NEW.payload) - length(replace(replace(NEW.payload, '[', ''), '{', '')) > 1000 THEN
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is nested too deeply (use at most 500 levels), or is not JSON text')
+    ELSE RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
+  END;
+END;
+
+
+-- Queues and outboxes
+-- The transactional outbox. An outbox is a queue with the reserved name '__alkstore_outbox_' || outbox. Callers address it
+-- through the `outbox` column of alkstore_enqueue, alkstore_claim, alkstore_cancel and alkstore_sweep_expired:
+--
+--   INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '{"to": 7}') RETURNING job_id
+--   INSERT INTO alkstore_claim(outbox, worker_id) VALUES ('mail', 'w1') RETURNING (SELECT jobs FROM alkstore_claimed_json)
+--
+-- A message that is enqueued in the application's transaction is delivered only if that transaction commits. Ack, retry,
+-- release, fail and heartbeat take the queue name that the claim returned. Delivery is at least once, so the receiver should
+-- deduplicate by job_id. Messages always have the default visibility timeout, backoff and retention.
+
+-- Checks that exactly one of `queue` and `outbox` is given, and that it is a valid name. An outbox name has at most 237 bytes,
+-- because the 18-byte prefix counts toward the 255 bytes of a queue name. The condition lets a valid queue skip the nested calls.
+CREATE VIEW IF NOT EXISTS __alkstore_check_target(queue, outbox) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_target_call INSTEAD OF INSERT ON __alkstore_check_target
+WHEN NEW.outbox IS NOT NULL OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255
+  OR instr(CAST(NEW.queue AS BLOB), x'00') > 0 OR substr(NEW.queue, 1, 11) = '__alkstore_'
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: give either queue or outbox, not both')
+  WHERE NEW.queue IS NOT NULL AND NEW.outbox IS NOT NULL;
+  INSERT INTO __alkstore_check_public_name(what, name)
+  VALUES (iif(NEW.outbox IS NULL, 'queue', 'outbox'), coalesce(NEW.outbox, NEW.queue));
+  SELECT RAISE(ABORT, 'AK001 invalid_name: outbox must be text of 1 to 237 bytes without NUL')
+  WHERE length(CAST(NEW.outbox AS BLOB)) > 237;
+END;
+
+-- The tables that store jobs. Timestamps are Unix seconds. When a table's columns change, it gets a new name (hence the suffix
+-- _2) and a script in upgrades/ moves the rows.
+
+-- Pending and processing jobs. A job is processing if it has a claim_expires_at, and pending otherwise. An expired lease stays
+-- in the row until the job is claimed again.
+--
+--   payload   NULL if the payload is stored in __alkstore_payload.
+--   attempts  The number of claims so far, which is also the attempt number of the current claim. It never decreases.
+--   released  How many of those claims do not count toward max_attempts. The job has used attempts - released attempts.
+--   lapsed    1 if the lease of any claim before the most recent one expired.
+--   due_at    When the job becomes claimable: its run_at if it is delayed, or claim_expires_at + 1 if it is claimed. It is 0
+--             for a job that did not have to wait, so that the job stays claimable if the clock moves backward.
+--   ready     Selects the partial index in which a claim looks for the job:
+--                1  Claimable. The job is in the _ready index, which is sorted in claim order.
+--                0  Delayed or in flight. The job is in the _due index until a claim finds that due_at has arrived.
+--               -1  Past expires_at, as found by a claim. The job is in neither index, and waits for a sweep.
+--                2  Blocked by its serial_key (keys.sql), its children (children.sql) or cancel_batch. The job is in neither index.
+--
+-- A claim therefore never scans delayed, in-flight, expired or blocked jobs, however many there are. In exchange, `ready`
+-- becomes stale as time passes, and each claim first brings it up to date (see promote.sql).
+CREATE TABLE IF NOT EXISTS __alkstore_job_2 (
+  id                      INTEGER PRIMARY KEY,
+  queue                   TEXT NOT NULL,
+  payload                 TEXT,
+  priority                INTEGER NOT NULL,
+  attempts                INTEGER NOT NULL DEFAULT 0,
+  released                INTEGER NOT NULL DEFAULT 0,
+  max_attempts            INTEGER NOT NULL,
+  visibility_timeout_s    INTEGER NOT NULL,
+  backoff_base_s          INTEGER NOT NULL,
+  dead_letter_retention_s INTEGER,
+  created_at              INTEGER NOT NULL,
+  run_at                  INTEGER NOT NULL,
+  expires_at              INTEGER,
+  worker_id               TEXT,
+  claimed_at              INTEGER,
+  claim_expires_at        INTEGER,
+  retry_error             TEXT,
+  ready                   INTEGER NOT NULL,
+  due_at                  INTEGER NOT NULL,
+  lapsed                  INTEGER NOT NULL DEFAULT 0,
+  CHECK ((worker_id IS NULL) = (claim_expires_at IS NULL) AND (claimed_at IS NULL) = (claim_expires_at IS NULL))
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_job_2_ready ON __alkstore_job_2 (queue, priority DESC, run_at, id) WHERE ready = 1;
+CREATE INDEX IF NOT EXISTS __alkstore_job_2_due ON __alkstore_job_2 (queue, due_at) WHERE ready = 0;
+-- Possible poison jobs, which must be claimed alone: a lease on the job has expired, and its next attempt is its last.
+CREATE INDEX IF NOT EXISTS __alkstore_job_2_alone ON __alkstore_job_2 (queue)
+WHERE ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1;
+-- Lets claims and sweeps find the jobs that are past expires_at.
+CREATE INDEX IF NOT EXISTS __alkstore_job_2_expires ON __alkstore_job_2 (queue, ready, expires_at) WHERE expires_at IS NOT NULL;
+
+-- The dead-letter queue. A sweep deletes the job after prune_at, which is died_at + dead_letter_retention_s (NULL means never).
+CREATE TABLE IF NOT EXISTS __alkstore_dead_job (
+  id                      INTEGER PRIMARY KEY,
+  queue                   TEXT NOT NULL,
+  payload                 TEXT,
+  priority                INTEGER NOT NULL,
+  attempts                INTEGER NOT NULL,
+  released                INTEGER NOT NULL,
+  max_attempts            INTEGER NOT NULL,
+  visibility_timeout_s    INTEGER NOT NULL,
+  backoff_base_s          INTEGER NOT NULL,
+  dead_letter_retention_s INTEGER,
+  created_at              INTEGER NOT NULL,
+  run_at                  INTEGER NOT NULL,
+  expires_at              INTEGER,
+  worker_id               TEXT,
+  claimed_at              INTEGER,
+  claim_expires_at        INTEGER,
+  retry_error             TEXT,
+  last_error              TEXT NOT NULL,
+  died_at                 INTEGER NOT NULL,
+  prune_at                INTEGER
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_dead_job_prune ON __alkstore_dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
+-- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
+-- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+CREATE INDEX IF NOT EXISTS __alkstore_dead_job_died ON __alkstore_dead_job (died_at) WHERE attempts >= 0;
+CREATE INDEX IF NOT EXISTS __alkstore_dead_job_queue_died ON __alkstore_dead_job (queue, died_at) WHERE max_attempts >= 0;
+
+-- Payloads of more than 2000 bytes, for both live and dead jobs, keyed by job ID. SQLite rewrites the whole row on an update,
+-- so a large payload in the job's row would be written again by every claim, retry and move to the dead-letter queue.
+CREATE TABLE IF NOT EXISTS __alkstore_payload (
+  id      INTEGER PRIMARY KEY,
+  payload TEXT NOT NULL
+);
+
+-- The claims whose lease has not expired. Ack, retry, release, fail and heartbeat act only on these. A lease is still valid
+-- during the second claim_expires_at.
+CREATE VIEW IF NOT EXISTS __alkstore_held(id, queue, attempt) AS
+SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);
+
+-- Deduplication (unique_key) and serial execution (serial_key). The keys are stored in a separate table, by job ID, so that
+-- they add no columns or indexes to jobs that do not use them. Notices, the jobs of a batch, and jobs with progress or a result
+-- also have a row there.
+--
+-- unique_key: at most one job per key is waiting for its first claim. Enqueue checks only the newest job with the key, because
+-- a job is added only after the previous one was claimed or has expired.
+--
+-- serial_key: one live job per key is allowed to run. The others are blocked with ready = 2, which keeps them out of the
+-- indexes that a claim reads. When that job is deleted or dead-lettered, the remaining job with the lowest ID is unblocked.
+-- Only a job with a debounce key, which is a serial_key with the prefix `debounce=`, can have an initial delay or an expiry.
+--
+-- Changes: the triggers in this file change __alkstore_key, __alkstore_job_2 and __alkstore_dead_job.
+CREATE TABLE IF NOT EXISTS __alkstore_key (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT, -- NULL when the job is dead
+  unique_key TEXT,
+  serial_key TEXT
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_key_unique ON __alkstore_key (queue, unique_key) WHERE unique_key IS NOT NULL;
+CREATE INDEX IF NOT EXISTS __alkstore_key_serial ON __alkstore_key (queue, serial_key) WHERE serial_key IS NOT NULL;
+
+-- These two triggers unblock the next job of a serial_key when a job is deleted or dead-lettered. A SQLite trigger handles only
+-- one kind of event, so the body is repeated. A job that is not due yet goes to the _due index.
+--
+-- Nothing is unblocked if the departing job was itself blocked. That test reads the job's row, so callers must delete or update
+-- the key before they delete the job.
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_gone AFTER DELETE ON __alkstore_key
+WHEN OLD.serial_key IS NOT NULL
+BEGIN
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
+  WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
+    AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_dead AFTER UPDATE OF queue ON __alkstore_key
+WHEN OLD.serial_key IS NOT NULL
+BEGIN
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
+  WHERE id = (SELECT min(id) FROM __alkstore_key WHERE queue = OLD.queue AND serial_key = OLD.serial_key)
+    AND (SELECT ready FROM __alkstore_job_2 WHERE id = OLD.id) < 2;
+END;
+
+-- Validates the keys of a new job or schedule. `timed` is not NULL if delay_s, run_at or expires_s was given.
+CREATE VIEW IF NOT EXISTS __alkstore_check_keys(unique_key, serial_key, timed) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_keys_call INSTEAD OF INSERT ON __alkstore_check_keys
+WHEN coalesce(NEW.unique_key, NEW.serial_key) IS NOT NULL
+BEGIN
+  -- An omitted key is replaced by a valid name, so that it passes.
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
+  WHERE NEW.serial_key NOT GLOB 'debounce=*' AND NEW.timed IS NOT NULL;
+END;
+
+-- Stores the keys of a new job. Every enqueue pays for the size of this trigger (see "Performance rules" in install.sql), so
+-- the rest of the work is in __alkstore_key_new.
+CREATE VIEW IF NOT EXISTS __alkstore_add_keys(id, unique_key, serial_key) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_keys_call INSTEAD OF INSERT ON __alkstore_add_keys
+WHEN coalesce(NEW.unique_key, NEW.serial_key) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_key(id, queue, unique_key, serial_key)
+  VALUES (NEW.id, (SELECT queue FROM __alkstore_job_2 WHERE id = NEW.id), NEW.unique_key, NEW.serial_key);
+END;
+
+-- Dead-letters the previous job with this unique_key if it was never claimed. Such a job must have expired, because enqueue
+-- would otherwise have skipped the new one.
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_new AFTER INSERT ON __alkstore_key
+WHEN NEW.unique_key IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_bury(id, last_error, died_at)
+  VALUES (
+    (SELECT id FROM __alkstore_job_2
+     WHERE attempts = 0 AND id = (
+       SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key AND id < NEW.id)),
+    'expired', (SELECT now FROM __alkstore_clock));
+END;
+
+-- alkstore_set_history: Records every attempt of the jobs of `queue` in `alkstore_job_history` when it ends. Acked jobs
+-- are still deleted, but their payloads stay in the history.
+--
+-- - `keep_s`: seconds to keep each record, after which `alkstore_sweep_expired` deletes it. NULL (the default) stops
+--   recording. Existing records keep the period that they were written with.
+--
+-- With `RETURNING`, the statement returns a row if the call changed the setting, and no row if the queue already had it.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('emails', 86400) RETURNING queue;
+
+-- Changes: both calls in this file change __alkstore_queue_setting, which has one row for each queue that has a setting.
+-- history.sql and bury.sql apply the settings, also to the queue's tenants (tenants.sql) that do not have the setting themselves.
+CREATE TABLE IF NOT EXISTS __alkstore_queue_setting (
+  queue        TEXT PRIMARY KEY,
+  history_s    INTEGER,
+  notice_queue TEXT
+) WITHOUT ROWID;
+
+CREATE VIEW IF NOT EXISTS alkstore_set_history(queue, keep_s) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_history_call INSTEAD OF INSERT ON alkstore_set_history
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE CAST(NEW.keep_s AS INTEGER) IS (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue);
+  INSERT INTO __alkstore_queue_setting(queue, history_s) VALUES (NEW.queue, CAST(NEW.keep_s AS INTEGER))
+  ON CONFLICT (queue) DO UPDATE SET history_s = excluded.history_s;
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.queue AND history_s IS NULL AND notice_queue IS NULL;
+END;
+
+-- alkstore_set_dead_notice: Enqueues a notice for every job of `queue` that moves to the dead-letter queue, in the same
+-- transaction. A notice is an ordinary job, whose payload has the keys `queue`, `job_id`, `last_error` and `died_at`. A
+-- notice that dies causes no further notice, and has the `dead_letter_retention_s` of the job that it reports.
+--
+-- - `notice_queue`: the queue that receives the notices, which can be `queue` itself. NULL (the default) stops them.
+--
+-- With `RETURNING`, the statement returns a row if the call changed the setting, and no row if the queue already had it.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('emails', 'alerts') RETURNING queue;
+CREATE VIEW IF NOT EXISTS alkstore_set_dead_notice(queue, notice_queue) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_dead_notice_call INSTEAD OF INSERT ON alkstore_set_dead_notice
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
+  SELECT RAISE(IGNORE) WHERE NEW.notice_queue IS (SELECT notice_queue FROM __alkstore_queue_setting WHERE queue = NEW.queue);
+  INSERT INTO __alkstore_queue_setting(queue, notice_queue) VALUES (NEW.queue, NEW.notice_queue)
+  ON CONFLICT (queue) DO UPDATE SET notice_queue = excluded.notice_queue;
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.queue AND history_s IS NULL AND notice_queue IS NULL;
+END;
+
+-- alkstore_queue_settings: Lists the queues that record history or send notices of dead jobs.
+--
+-- - `queue`: the queue name.
+-- - `history_s`: the `keep_s` of `alkstore_set_history`, or NULL.
+-- - `notice_queue`: the queue given to `alkstore_set_dead_notice`, or NULL.
+--
+-- Example:
+--   SELECT queue, history_s, notice_queue FROM alkstore_queue_settings;
+CREATE VIEW IF NOT EXISTS alkstore_queue_settings AS SELECT queue, history_s, notice_queue FROM __alkstore_queue_setting;
+
+-- The history of attempts, for queues that have called alkstore_set_history (settings.sql). A call that ends an attempt records it
+-- just before it changes or deletes the job's row, and a sweep deletes old records.
+--
+-- Changes: __alkstore_attempt. Its rows are updated only to keep a child's result (child_results.sql), and by an erasure.
+CREATE TABLE IF NOT EXISTS __alkstore_attempt (
+  job_id     INTEGER NOT NULL,
+  attempt    INTEGER NOT NULL,
+  queue      TEXT NOT NULL,
+  outcome    TEXT NOT NULL,
+  worker_id  TEXT NOT NULL,
+  run_at     INTEGER NOT NULL,
+  claimed_at INTEGER NOT NULL,
+  ended_at   INTEGER NOT NULL,
+  prune_at   INTEGER NOT NULL,
+  error      TEXT,
+  payload    TEXT
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_attempt_job ON __alkstore_attempt (job_id, attempt);
+CREATE INDEX IF NOT EXISTS __alkstore_attempt_prune ON __alkstore_attempt (queue, prune_at);
+-- Lists a queue's completed jobs, newest first. The order of prune_at differs from that after keep_s has changed.
+CREATE INDEX IF NOT EXISTS __alkstore_attempt_done ON __alkstore_attempt (queue, ended_at, job_id) WHERE outcome = 'done';
+
+-- Records the claim on the job `id` as ended now, if its queue records history. A pending job has no claim, and is left out. A claim
+-- whose lease has expired is recorded as lapsed instead.
+CREATE VIEW IF NOT EXISTS __alkstore_record_attempt(id, outcome, error) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_record_attempt_call INSTEAD OF INSERT ON __alkstore_record_attempt
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO __alkstore_attempt(job_id, attempt, queue, outcome, worker_id, run_at, claimed_at, ended_at, prune_at, error, payload)
+  SELECT
+    j.id, j.attempts, j.queue, iif(j.claim_expires_at < c.now, 'lapsed', NEW.outcome), j.worker_id, j.run_at, j.claimed_at,
+    min(max(j.claim_expires_at, j.claimed_at), c.now), c.now + s.history_s, NEW.error,
+    iif(NEW.outcome IN ('done', 'cancelled'), coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)), NULL)
+  FROM __alkstore_job_2 j CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = j.queue AND o.history_s IS NOT NULL),
+    substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
+  CROSS JOIN __alkstore_clock c
+  WHERE j.id = NEW.id AND j.claim_expires_at IS NOT NULL AND s.history_s IS NOT NULL;
+END;
+
+-- alkstore_job_history: Lists the attempts that ended while their queue recorded history; see `alkstore_set_history`.
+-- Released claims are not listed.
+--
+-- - `job_id`, `queue`, `attempt`: identify the attempt.
+-- - `outcome`: `done`, `retried`, `dead`, `cancelled`, or `lapsed` if the lease expired.
+-- - `error`: the error of a `retried` or `dead` attempt. If a job moved to the dead-letter queue after a `lapsed`
+--   attempt, it is the reason for that.
+-- - `worker_id`, `run_at`, `claimed_at`: the worker that claimed the job, when the job was due, and when it was claimed.
+-- - `ended_at`: when the attempt ended or its lease expired.
+-- - `payload`: the job's JSON if this attempt was acked or cancelled, and otherwise NULL.
+--
+-- Example:
+--   SELECT attempt, outcome, error FROM alkstore_job_history WHERE job_id = 1 ORDER BY attempt;
+CREATE VIEW IF NOT EXISTS alkstore_job_history AS
+SELECT job_id, queue, attempt, outcome, error, worker_id, run_at, claimed_at, ended_at, payload FROM __alkstore_attempt;
+
+-- alkstore_add_children: Makes the job `job_id` of `queue`, the parent, wait until each of its children has been acked,
+-- cancelled or moved to the dead-letter queue. The parent then runs even if children failed, and can read which did from
+-- `alkstore_child_jobs`. Enqueue the parent first, and create the batch in one transaction. A running child can add more
+-- children before its own ack.
+--
+-- - `child_queue`, `child_id`: a child; insert one row for each. It must be pending or processing, have a higher ID than
+--   the parent, and have no other parent. A row that omits both adds no child, and only checks the parent.
+--
+-- With `RETURNING`, the statement returns a row for each child. It returns no row and changes nothing if the parent is
+-- missing, has been claimed, or is dead and has no live child. A parent accepts children again after a revive, or if all
+-- of its claims were released. A new parent cannot have a `serial_key`, an expiry or a future `run_at`.
+-- Adding to a batch that `alkstore_cancel_batch` has marked is an error.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+--   VALUES ('emails', 1, 'parts', 2), ('emails', 1, 'parts', 3) RETURNING queue;
+
+-- Changes: __alkstore_child, __alkstore_batch, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
+--
+-- A waiting parent is blocked with ready = 2. Parents and children also get a row in __alkstore_key, even without a key. Every ack
+-- deletes that row anyway, so a trigger on it ends the child at no cost to other jobs.
+
+-- One row for each child that has not been acked. An acked child whose result has been deleted has one too, with the outcome `lost`
+-- (child_results.sql). The rows are deleted with their parent.
+CREATE TABLE IF NOT EXISTS __alkstore_child (
+  id        INTEGER PRIMARY KEY,
+  parent_id INTEGER NOT NULL,
+  queue     TEXT NOT NULL,
+  outcome   TEXT -- NULL, dead or cancelled
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_child_parent ON __alkstore_child (parent_id, outcome);
+
+CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+-- A revived child can add children while its parent is still dead.
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name)
+  VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the batch has been cancelled')
+  FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts IN (0, (SELECT released FROM __alkstore_batch WHERE id = NEW.job_id)))
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_batch b
+      WHERE b.id = NEW.job_id AND +b.queue = NEW.queue AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+        AND EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL));
+  SELECT CASE
+    WHEN p.expires_at IS NOT NULL
+      OR (p.run_at > (SELECT now FROM __alkstore_clock) AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = p.id))
+      OR (SELECT serial_key FROM __alkstore_key WHERE id = p.id) IS NOT NULL THEN
+      RAISE(ABORT, 'AK003 invalid_option: a parent cannot have a serial_key, an expiry or a delay')
+    WHEN NEW.child_id IS NULL THEN NULL
+    WHEN CAST(NEW.job_id AS INTEGER) >= NEW.child_id THEN RAISE(ABORT, 'AK003 invalid_option: a child must have a higher ID than its parent')
+    WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.child_id AND queue = NEW.child_queue) THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child must be a pending or processing job of child_queue')
+    WHEN (SELECT parent_id FROM __alkstore_child WHERE id = NEW.child_id) <> NEW.job_id THEN
+      RAISE(ABORT, 'AK003 invalid_option: a child already has another parent')
+  END
+  FROM (SELECT 1) LEFT JOIN __alkstore_job_2 p ON p.id = NEW.job_id;
+
+  INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
+END;
+
+-- Adds the child `id`, unless it is NULL or has been added before. The caller has validated the arguments.
+CREATE VIEW IF NOT EXISTS __alkstore_add_child(id, queue, parent_id, parent_queue) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_child_call INSTEAD OF INSERT ON __alkstore_add_child
+WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_child(id, parent_id, queue) VALUES (NEW.id, NEW.parent_id, NEW.queue);
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_job_2 SET ready = 2, due_at = iif(run_at > (SELECT now FROM __alkstore_clock), due_at, 0)
+  WHERE id = NEW.parent_id AND ready <> 2;
+  UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
+  UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
+  SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
+  FROM __alkstore_job_2 WHERE id = NEW.parent_id;
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
+END;
+
+-- Makes the revived job `id` a live child again, and blocks its parent unless that has started.
+CREATE VIEW IF NOT EXISTS __alkstore_rejoin_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rejoin_batch_call INSTEAD OF INSERT ON __alkstore_rejoin_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
+BEGIN
+  UPDATE __alkstore_child SET outcome = NULL WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id) AND ready <> 2 AND attempts = released;
+END;
+
+-- Records that the job `id` has ended, if it is a live child. `outcome` is NULL for an ack. The last child unblocks the parent,
+-- unless the batch is being cancelled.
+CREATE VIEW IF NOT EXISTS __alkstore_end_child(id, outcome) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
+WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
+BEGIN
+  UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
+  WHERE id = (
+    SELECT c.parent_id FROM __alkstore_child c
+    WHERE c.id = NEW.id AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_child o INDEXED BY __alkstore_child_parent
+      WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id))
+    AND ready = 2 AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id) IS NULL;
+  DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
+  UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
+END;
+
+-- A job has been acked, cancelled or discarded. Cancel and __alkstore_bury have already recorded their outcome.
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_related AFTER DELETE ON __alkstore_key
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch) OR EXISTS (SELECT 1 FROM __alkstore_status WHERE id = OLD.id)
+BEGIN
+  INSERT INTO __alkstore_end_status(id, state) VALUES (OLD.id, 'succeeded');
+  INSERT INTO __alkstore_end_child(id) VALUES (OLD.id);
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (OLD.id, 'done');
+END;
+
+-- Deletes one row. A trigger's DELETE cannot name its index, and after ANALYZE has seen one large batch it would scan the table.
+CREATE VIEW IF NOT EXISTS __alkstore_forget_child(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_child_call INSTEAD OF INSERT ON __alkstore_forget_child
+BEGIN
+  DELETE FROM __alkstore_child WHERE id = NEW.id;
+END;
+
+-- alkstore_child_jobs: Lists the children that have not been acked; see `alkstore_add_children`. If a running parent has
+-- no rows, all of its children succeeded. The rows are deleted with the parent.
+--
+-- - `parent_id`: the parent's job ID.
+-- - `job_id`, `queue`: the child.
+-- - `outcome`: NULL while the child is live, also after a revive, and otherwise `dead` or `cancelled`.
+--
+-- Example:
+--   SELECT job_id, outcome FROM alkstore_child_jobs WHERE parent_id = 1;
+CREATE VIEW IF NOT EXISTS alkstore_child_jobs AS SELECT parent_id, id AS job_id, queue, outcome FROM __alkstore_child WHERE outcome IS NOT 'lost';
+
+-- The state and counts of batches, which ops/batches.sql shows. children.sql creates them, and cancel_batch.sql cancels them.
+--
+-- Changes: __alkstore_batch, __alkstore_ended_batch and __alkstore_child.
+
+-- One row for each live or dead job that was given a child. The ack of a child does not change it.
+--
+--   parent_id         The batch in which this one is nested. That batch may have ended.
+--   total             The number of children ever added.
+--   revived_attempts  Unused since 0.18.0.
+--   cancelled_at      When cancel_batch marked the batch.
+--   dead, cancelled   The ended children whose rows cancel_batch has already deleted.
+--   pass, at_id, after_id  Where cancel_batch continues.
+CREATE TABLE IF NOT EXISTS __alkstore_batch (
+  id               INTEGER PRIMARY KEY,
+  queue            TEXT NOT NULL,
+  parent_id        INTEGER,
+  created_at       INTEGER NOT NULL,
+  total            INTEGER NOT NULL,
+  revived_attempts INTEGER NOT NULL DEFAULT 0,
+  cancelled_at     INTEGER,
+  dead             INTEGER NOT NULL DEFAULT 0,
+  cancelled        INTEGER NOT NULL DEFAULT 0,
+  pass             INTEGER NOT NULL DEFAULT 1,
+  at_id            INTEGER,
+  after_id         INTEGER
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_batch_queue ON __alkstore_batch (queue);
+CREATE INDEX IF NOT EXISTS __alkstore_batch_nested ON __alkstore_batch (parent_id) WHERE parent_id IS NOT NULL;
+
+-- The final counts of batches whose parent was acked or cancelled while its queue recorded history.
+CREATE TABLE IF NOT EXISTS __alkstore_ended_batch (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT NOT NULL,
+  state      TEXT NOT NULL,
+  total      INTEGER NOT NULL,
+  remaining  INTEGER NOT NULL,
+  dead       INTEGER NOT NULL,
+  cancelled  INTEGER NOT NULL,
+  created_at INTEGER NOT NULL,
+  ended_at   INTEGER NOT NULL,
+  prune_at   INTEGER NOT NULL
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_ended_batch_prune ON __alkstore_ended_batch (queue, prune_at);
+
+-- These are two views, so that calls that need only the state do not have to compile the counts.
+CREATE VIEW IF NOT EXISTS __alkstore_batch_state(id, queue, state) AS
+SELECT b.id, b.queue, iif(b.cancelled_at IS NOT NULL, 'cancelling', coalesce(
+  (SELECT iif(j.attempts > j.released, 'started', 'waiting') FROM __alkstore_job_2 j WHERE j.id = b.id), 'dead'))
+FROM __alkstore_batch b;
+
+CREATE VIEW IF NOT EXISTS __alkstore_batch_counts(id, queue, created_at, total, remaining, dead, cancelled) AS
+SELECT
+  b.id, b.queue, b.created_at, b.total,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL),
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'dead') + b.dead,
+  (SELECT count(*) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome = 'cancelled') + b.cancelled
+FROM __alkstore_batch b;
+
+-- Deletes the batch of the job `id`, if it has one. Call it before deleting the job, because only a live parent leaves a record.
+CREATE VIEW IF NOT EXISTS __alkstore_end_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_delete_batch(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+-- The ack of every child would pay for the size of this body in the trigger above (see "Performance rules" in install.sql).
+-- The query has no join, in which SQLite would scan all batches if ANALYZE ran while there was only one.
+CREATE VIEW IF NOT EXISTS __alkstore_delete_batch(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_batch_call INSTEAD OF INSERT ON __alkstore_delete_batch
+BEGIN
+  INSERT INTO __alkstore_ended_batch(id, queue, state, total, remaining, dead, cancelled, created_at, ended_at, prune_at)
+  SELECT id, queue, NEW.state, total, remaining, dead, cancelled, created_at, now, now + history_s
+  FROM (
+    SELECT b.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = b.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
+  WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
+  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+END;
+
+-- Deletes one record. promote.sql explains why a sweep does not use DELETE ... WHERE id IN (...).
+CREATE VIEW IF NOT EXISTS __alkstore_forget_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_batch_call INSTEAD OF INSERT ON __alkstore_forget_batch
+BEGIN
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
+END;
+
+-- alkstore_set_progress: Stores the progress of a claimed job, which `alkstore_status` shows. Later attempts can read it,
+-- so it also serves as a checkpoint. It does not extend the lease. The value is deleted with the job, unless the queue
+-- records history when the job is acked or cancelled.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `progress`: JSON text of at most 8192 bytes. NULL (the default) clears the progress.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
+--   INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('emails', 1, 1, '{"sent": 40}') RETURNING job_id;
+
+-- Changes: both calls in this file change __alkstore_status and __alkstore_key. As for a batch (children.sql), the job gets a row
+-- in __alkstore_key, whose trigger ends the status record.
+
+-- One row for each job that has set progress or a result, or that was cancelled without a valid claim while its queue recorded
+-- history. The columns from `state` to `prune_at` are filled in when the job ends and the row is kept.
+--
+--   result_attempt  The attempt that staged `result` and `result_error`. A decline stores its attempt here, negated (decline.sql).
+--   state           NULL while the job is live or dead, and then succeeded or cancelled.
+--   parent_id       The parent of an acked child that has a result or a result_error.
+CREATE TABLE IF NOT EXISTS __alkstore_status (
+  id             INTEGER PRIMARY KEY,
+  queue          TEXT NOT NULL,
+  created_at     INTEGER NOT NULL,
+  result_attempt INTEGER,
+  state          TEXT,
+  parent_id      INTEGER,
+  attempts       INTEGER,
+  run_at         INTEGER,
+  started_at     INTEGER,
+  ended_at       INTEGER,
+  prune_at       INTEGER,
+  progress       TEXT,
+  result_error   TEXT,
+  result         TEXT
+);
+
+CREATE INDEX IF NOT EXISTS __alkstore_status_prune ON __alkstore_status (queue, prune_at) WHERE prune_at IS NOT NULL;
+CREATE INDEX IF NOT EXISTS __alkstore_status_parent ON __alkstore_status (parent_id) WHERE parent_id IS NOT NULL;
+
+CREATE VIEW IF NOT EXISTS alkstore_set_progress(queue, job_id, attempt, progress) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_progress_call INSTEAD OF INSERT ON alkstore_set_progress
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the progress is larger than the limit of 8192 bytes')
+  WHERE length(CAST(NEW.progress AS BLOB)) > 8192;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_status(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
+END;
+
+-- alkstore_set_result: Stages the result of a claimed job. `alkstore_status` shows it once the same attempt has been acked,
+-- for as long as the queue keeps its history. The queue must record history. A later call replaces both values.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `result`: JSON text of at most 1048576 bytes, or NULL (the default) for no result.
+-- - `error`: a message that says why there is no result, shown as `result_error`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes, except that an `error` without a `result` is
+-- still stored for an attempt that was acked with neither.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_result(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
+CREATE VIEW IF NOT EXISTS alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- The error is converted to text as in fail.sql. After the ack, created_at is unknown, and alkstore_status shows 0 as NULL.
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_result_call INSTEAD OF INSERT ON alkstore_set_result
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: the result is larger than the limit of 1048576 bytes')
+  WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
+  WHERE (NEW.result NOTNULL OR NOT EXISTS (SELECT 1 FROM alkstore_child_jobs WHERE job_id = NEW.job_id)) AND coalesce(
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
+    (SELECT history_s FROM __alkstore_queue_setting WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))) IS NULL;
+  INSERT INTO __alkstore_status(id, queue, created_at, state, attempts, run_at, started_at, ended_at, prune_at, result_error)
+  SELECT job_id, queue, 0, 'succeeded', attempt, run_at, claimed_at, ended_at, prune_at, substr(NEW.error, 1, 65536) || ''
+  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+  WHERE NEW.result IS NULL AND NEW.error IS NOT NULL
+    AND job_id = NEW.job_id AND attempt = NEW.attempt AND queue = NEW.queue AND outcome = 'done'
+  ON CONFLICT (id) DO UPDATE SET result_error = excluded.result_error WHERE coalesce(result, result_error) IS NULL;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_save_status(id, queue, value, result_attempt, error)
+  VALUES (
+    NEW.job_id, NEW.queue, NEW.result, NEW.attempt,
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
+END;
+
+-- Stores `value` as the result of `result_attempt`, or as the progress if that is NULL. A REAL is printed as in core/payload.sql.
+CREATE VIEW IF NOT EXISTS __alkstore_save_status(id, queue, value, result_attempt, error) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_status_call INSTEAD OF INSERT ON __alkstore_save_status
+BEGIN
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+  INSERT INTO __alkstore_status(id, queue, created_at)
+  VALUES (NEW.id, NEW.queue, (SELECT created_at FROM __alkstore_job_2 WHERE id = NEW.id)) ON CONFLICT (id) DO NOTHING;
+  UPDATE __alkstore_status SET
+    result_attempt = coalesce(NEW.result_attempt, result_attempt),
+    result_error = iif(NEW.result_attempt IS NULL, result_error, NEW.error),
+    (progress, result) = (
+      SELECT iif(NEW.result_attempt IS NULL, body, progress), iif(NEW.result_attempt IS NULL, result, body)
+      FROM (
+        SELECT iif(typeof(NEW.value) = 'real', (
+          SELECT printf(
+            CASE NEW.value WHEN round(NEW.value) THEN '%d' WHEN round(NEW.value * s) / s THEN '%.15g' ELSE '%!.17g' END, NEW.value)
+          FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.value) AS INTEGER))) AS REAL) AS s)), NEW.value) AS body))
+  WHERE id = NEW.id;
+END;
+
+-- Ends the status record of the job `id` with `state`. Call it before deleting the job or its row in __alkstore_child. With `is_needed`,
+-- a job that has no status record gets one. The ack of every child pays for the size of this trigger, so the work is in the next one.
+CREATE VIEW IF NOT EXISTS __alkstore_end_status(id, state, is_needed) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_status_call INSTEAD OF INSERT ON __alkstore_end_status
+WHEN (SELECT state IS NULL FROM __alkstore_status WHERE id = NEW.id) OR NEW.is_needed
+BEGIN
+  INSERT INTO __alkstore_keep_status(id, state) VALUES (NEW.id, NEW.state);
+END;
+
+-- Keeps the status record if the job is live and its queue records history, and deletes it otherwise. Only the ack of the attempt that
+-- staged a result keeps that result. Without history, a child's result is recorded as lost (child_results.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_keep_status_call INSTEAD OF INSERT ON __alkstore_keep_status
+BEGIN
+  INSERT INTO __alkstore_status(id, queue, state, attempts, created_at, run_at, started_at, ended_at, prune_at)
+  SELECT id, queue, NEW.state, attempts, created_at, run_at, claimed_at, now, now + history_s
+  FROM (
+    SELECT j.*, (SELECT now FROM __alkstore_clock) AS now, coalesce(
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = j.queue),
+      (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))) AS history_s
+    FROM __alkstore_job_2 j WHERE j.id = NEW.id)
+  WHERE history_s IS NOT NULL
+  ON CONFLICT (id) DO UPDATE SET
+    state = excluded.state, attempts = excluded.attempts, run_at = excluded.run_at,
+    started_at = excluded.started_at, ended_at = excluded.ended_at, prune_at = excluded.prune_at,
+    parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES ((
+    SELECT id FROM __alkstore_status WHERE id = NEW.id AND state IS NULL AND NEW.state = 'succeeded'
+      AND coalesce(result, result_error) IS NOT NULL), 'lost');
+  DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
+  UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL, parent_id = NULL
+  WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> attempts);
+END;
+
+-- A notice is a job that reports another job's death. __alkstore_bury sends them.
+--
+-- Changes: __alkstore_job_2, __alkstore_notice and __alkstore_key.
+
+-- The IDs of the live and dead notices. As for a batch (children.sql), each also has a row in __alkstore_key, which is deleted with
+-- the job.
+CREATE TABLE IF NOT EXISTS __alkstore_notice (id INTEGER PRIMARY KEY);
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_key_notice AFTER DELETE ON __alkstore_key
+BEGIN
+  DELETE FROM __alkstore_notice WHERE id = OLD.id;
+END;
+
+-- Enqueues a notice for the dead job `id` if its queue sends notices, unless its payload has the form of a notice. Testing the form
+-- instead of __alkstore_notice also keeps a forwarded copy from starting a loop.
+--
+-- Only an insert into alkstore_enqueue can draw a job ID. If an enqueue has caused the death and recursive_triggers is off, that
+-- table's trigger does not fire again, and the row stays. The last two statements then do the trigger's work.
+CREATE VIEW IF NOT EXISTS __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
+BEGIN
+  INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
+  SELECT
+    s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at),
+    d.dead_letter_retention_s
+  FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
+    (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
+    substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
+  WHERE d.id = NEW.id AND s.notice_queue IS NOT NULL AND NOT (
+    SELECT iif(
+      length(CAST(body AS BLOB)) <= 400000 AND body GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}',
+      body = json(body) AND json_remove(body, '$.queue', '$.job_id', '$.last_error', '$.died_at') = '{}'
+        AND json_type(body, '$.job_id') IS 'integer' AND json_type(body, '$.died_at') IS 'integer',
+      0)
+    FROM (SELECT coalesce(d.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = d.id)) AS body));
+  INSERT INTO __alkstore_notice(id) SELECT last_insert_rowid() WHERE changes() > 0;
+  INSERT INTO __alkstore_key(id) SELECT last_insert_rowid() WHERE changes() > 0;
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+    created_at, run_at, ready, due_at)
+  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
+  FROM alkstore_enqueue e, __alkstore_clock c;
+  DELETE FROM alkstore_enqueue WHERE job_id > 0;
+END;
+
+-- alkstore_notices: Lists the live and dead notices that the database sent; see `alkstore_set_dead_notice`. A job that a
+-- client enqueued is not listed, whatever its payload.
+--
+-- - `job_id`, `queue`: the notice.
+--
+-- Example:
+--   SELECT count(*) FROM alkstore_notices WHERE queue = 'alerts' AND job_id = 1;
+CREATE VIEW IF NOT EXISTS alkstore_notices(job_id, queue) AS
+SELECT n.id, coalesce(j.queue, d.queue)
+FROM __alkstore_notice n LEFT JOIN __alkstore_job_2 j ON j.id = n.id LEFT JOIN __alkstore_dead_job d ON d.id = n.id;
+
+-- Moves the job `id` to the dead-letter queue. Claim, retry, fail, sweep_expired and enqueue call this. It does nothing if `id`
+-- is NULL, which lets a caller make the call conditional.
+--
+-- - `last_error`: why the job died.
+-- - `error`: the message given to alkstore_retry, stored as retry_error. NULL keeps the previous one.
+--
+-- Changes: moves a row from __alkstore_job_2 to __alkstore_dead_job, and clears the job's queue in __alkstore_key, which
+-- unblocks the next job with the same serial_key (see keys.sql). A large payload stays in __alkstore_payload. The queue's settings
+-- (settings.sql) can add a record to __alkstore_attempt and a notice to __alkstore_job_2.
+CREATE VIEW IF NOT EXISTS __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
+WHEN NEW.id IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'dead', NEW.last_error);
+  INSERT INTO __alkstore_dead_job (
+    id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at,
+    retry_error, last_error, died_at, prune_at)
+  SELECT
+    j.id, j.queue, j.payload, j.priority, j.attempts, j.released, j.max_attempts, j.visibility_timeout_s,
+    j.backoff_base_s, j.dead_letter_retention_s, j.created_at, j.run_at, j.expires_at, j.worker_id, j.claimed_at,
+    j.claim_expires_at, coalesce(NEW.error, j.retry_error), NEW.last_error, NEW.died_at,
+    NEW.died_at + j.dead_letter_retention_s
+  FROM __alkstore_job_2 j
+  WHERE j.id = NEW.id;
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');
+  UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+  INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
+END;
+
+-- alkstore_pause: Pauses `queue`, so that claims return no jobs until `alkstore_resume` is called. Enqueuing, schedules
+-- and jobs that are in flight are not affected. The pause also applies to the queue's tenants.
+--
+-- With `RETURNING`, the statement returns a row if the call paused the queue, and no row if it was already paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_pause(queue) VALUES ('emails') RETURNING queue;
+
+-- Changes: pause adds a row to __alkstore_paused_queue, and resume deletes it. Every claim checks that table first.
+CREATE TABLE IF NOT EXISTS __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
+
+CREATE VIEW IF NOT EXISTS alkstore_pause(queue) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_pause_call INSTEAD OF INSERT ON alkstore_pause
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
+  INSERT INTO __alkstore_paused_queue(queue) VALUES (NEW.queue);
+END;
+
+-- alkstore_resume: Resumes the paused queue `queue`, so that its jobs can be claimed again.
+--
+-- With `RETURNING`, the statement returns a row if the call resumed the queue, and no row if it was not paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_resume(queue) VALUES ('emails') RETURNING queue;
+CREATE VIEW IF NOT EXISTS alkstore_resume(queue) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_resume_call INSTEAD OF INSERT ON alkstore_resume
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
+  DELETE FROM __alkstore_paused_queue WHERE queue = NEW.queue;
+END;
+
+-- alkstore_set_limit: Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL
+-- (the default) means no limit, so a call with only `queue` removes both.
+--
+-- - `queue`: the queue name. The prefix `<queue>/tenant=` sets the limits of each tenant of a queue that has none of its own.
+-- - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+-- - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+-- - `per_s`: the period of `rate`, in seconds. Default: 1.
+--
+-- With `RETURNING`, the statement returns a row if the call changed the limits, and no row if the queue already had them.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_limit(queue, concurrency, rate, per_s) VALUES ('emails', 3, 100, 60) RETURNING queue;
+
+-- Changes: __alkstore_queue_limit, which has one row for each limited queue, and those of shared_limit.sql. admit.sql enforces them.
+--
+-- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
+-- show which of those claims are still valid. Counting them in the _due index instead would read every delayed job.
+CREATE TABLE IF NOT EXISTS __alkstore_queue_limit (
+  queue       TEXT PRIMARY KEY,
+  concurrency INTEGER,
+  rate        INTEGER,
+  per_s       INTEGER NOT NULL,
+  next_tick   INTEGER NOT NULL, -- the Unix time from which the next job may start, in 1/rate seconds; each job adds per_s ticks
+  held        TEXT NOT NULL,    -- a JSON array of job IDs
+  reopens_at  INTEGER NOT NULL DEFAULT 0 -- for limit_usage: the second after the latest one whose rate allowance was used up
+) WITHOUT ROWID;
+
+-- The tenants whose row in __alkstore_queue_limit is a copy of the limits of their prefix (admit.sql).
+CREATE TABLE IF NOT EXISTS __alkstore_inherited_limit (queue TEXT PRIMARY KEY) WITHOUT ROWID;
+
+-- The rows that apply. An inherited row is out of date from a change of its prefix's limits until the next claim.
+CREATE VIEW IF NOT EXISTS __alkstore_current_limits AS
+SELECT queue, concurrency, rate, per_s, next_tick, held, reopens_at FROM __alkstore_queue_limit l
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit i WHERE i.queue = l.queue) OR EXISTS (
+  SELECT 1 FROM __alkstore_queue_limit prefix
+  WHERE prefix.queue = substr(l.queue, 1, instr(l.queue, '/tenant=') + 7)
+    AND (prefix.concurrency, prefix.rate, prefix.per_s) IS (l.concurrency, l.rate, l.per_s));
+
+CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
+BEGIN
+  INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
+    ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
+  WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
+    AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- Each claim reads the rows of the claims that are held, which is why the concurrency is bounded.
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_limit_call INSTEAD OF INSERT ON __alkstore_check_limit
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
+  WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
+  WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
+END;
+
+-- Replaces the queue's row, or deletes it if both limits are NULL. A queue with a shared limit keeps its row.
+CREATE VIEW IF NOT EXISTS __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- The claims that are held now count too. A changed rate starts in the next second, because the old one may have used this one.
+CREATE TRIGGER IF NOT EXISTS __alkstore_store_limit_call INSTEAD OF INSERT ON __alkstore_store_limit
+BEGIN
+  INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
+  VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
+    SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL))
+  ON CONFLICT (queue) DO UPDATE SET
+    concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, held = excluded.held,
+    next_tick = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN next_tick
+      ELSE ((SELECT now FROM __alkstore_clock) + 1) * CAST(NEW.rate AS INTEGER)
+    END,
+    reopens_at = CASE
+      WHEN rate IS NULL OR excluded.rate IS NULL THEN 0
+      WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
+      ELSE (SELECT now FROM __alkstore_clock) + 1
+    END;
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue);
+  DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
+  INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
+END;
+
+-- alkstore_set_shared_limit: Replaces the limits that a queue shares with all its tenants, except the tenant for
+-- notices. A claim must pass both these limits and those of `alkstore_set_limit`. NULL (the default) means no limit, so a
+-- call with only `queue` removes both.
+--
+-- - `queue`: the name of a base queue.
+-- - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
+-- - `rate`: the maximum number of jobs claimed in `per_s` seconds, from 1 to 1000000. They are spread evenly.
+-- - `per_s`: the period of `rate`, in seconds. Default: 1.
+--
+-- With `RETURNING`, the statement returns a row if the call changed the limits, and no row if the queue already had them.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_shared_limit(queue, rate, per_s) VALUES ('emails', 100, 60) RETURNING queue;
+
+-- Changes: __alkstore_queue_limit. admit.sql and claim_with_capacity.sql enforce the limits.
+--
+-- A shared limit is the row `__alkstore_shared_<queue>` of that table. It works like any other row, so a claim reads at most the
+-- claims in `held`, however many tenants there are. The base queue has a row too, without values unless it has limits of its own.
+-- That row sends its claims to the slow path, so that claims on other queues need not look for a shared limit.
+--
+-- SQLite has no functions to share, so several files compute the row's name from a queue's. It is NULL for the tenant for notices.
+CREATE VIEW IF NOT EXISTS alkstore_set_shared_limit(queue, concurrency, rate, per_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_shared_limit_call INSTEAD OF INSERT ON alkstore_set_shared_limit
+BEGIN
+  INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s, shared) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s, 1);
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l ON l.queue = '__alkstore_shared_' || NEW.queue
+  WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
+    AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s)
+  VALUES ('__alkstore_shared_' || NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+  -- The claims that are held now count too.
+  UPDATE __alkstore_queue_limit SET held = (
+    SELECT json_group_array(id) FROM (
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>' AND queue <> NEW.queue || '/tenant=__alkstore_notices'
+        AND ready = 0 AND claim_expires_at IS NOT NULL))
+  WHERE queue = '__alkstore_shared_' || NEW.queue AND concurrency IS NOT NULL;
+  -- This adds or deletes the base queue's row without values.
+  INSERT INTO __alkstore_store_limit(queue)
+  SELECT NEW.queue WHERE NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL);
+END;
+
+-- alkstore_enqueue: Adds a job to a queue. The job is part of the caller's transaction, so workers see it only after the
+-- commit. The options are stored with the job, and NULL selects an option's default.
+--
+-- - `queue`: the queue name. Queues do not have to be created.
+-- - `payload`: JSON text, stored byte for byte.
+-- - `delay_s`: seconds to wait before the job can run. Takes precedence over `run_at`.
+-- - `run_at`: the Unix timestamp in seconds before which the job does not run. Default: now.
+-- - `priority`: jobs with a higher priority are claimed first. Default: 0.
+-- - `expires_s`: seconds from now within which the job must finish. After that it is not claimed, and a sweep
+--   dead-letters it even if it is running. Default: no expiry.
+-- - `max_attempts`: attempts before the job moves to the dead-letter queue. Default: 3.
+-- - `visibility_timeout_s`: seconds that a claim lasts without a heartbeat. Default: 300.
+-- - `backoff_base_s`: the base of the exponential backoff between retries, in seconds. Default: 5.
+-- - `dead_letter_retention_s`: seconds to keep the job after it dies. Default: forever.
+-- - `unique_key`: a deduplication key. While a job with this key is waiting for its first claim, no job is added and no
+--   row is returned.
+-- - `serial_key`: jobs with the same key run one at a time, in ID order. Cannot be combined with `delay_s`, `run_at` or
+--   `expires_s`, unless it starts with `debounce=`.
+-- - `outbox`: the name of an outbox, given instead of `queue`. An outbox does not accept `visibility_timeout_s`,
+--   `backoff_base_s` or `dead_letter_retention_s`.
+-- - `job_id`: assigned automatically. Read it with `RETURNING`.
+--
+-- An `INSERT` with several rows adds all of the jobs or none. `last_insert_rowid()` also returns the ID, unless the job
+-- was deduplicated.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('emails', '{"to": 7}', 60) RETURNING job_id;
+
+-- Changes: __alkstore_job_2, the job ID counter in sqlite_sequence, __alkstore_payload (large payloads) and __alkstore_key
+-- (jobs with a key). An expired job with the same unique_key moves to __alkstore_dead_job (see keys.sql).
+
+-- Unlike the other calls, this is a table, because RETURNING on a view could not report a generated ID. AUTOINCREMENT ensures
+-- that IDs are never reused. The AFTER trigger deletes the row again, so the table is always empty.
+CREATE TABLE IF NOT EXISTS alkstore_enqueue (
+  job_id INTEGER PRIMARY KEY AUTOINCREMENT,
+  queue,
+  payload,
+  delay_s,
+  run_at,
+  priority,
+  expires_s,
+  max_attempts,
+  visibility_timeout_s,
+  backoff_base_s,
+  dead_letter_retention_s,
+  outbox,
+  unique_key,
+  serial_key
+);
+-- Restore the job ID counter that core/upgrade.sql set aside.
+UPDATE main.sqlite_sequence SET name = 'alkstore_enqueue' WHERE name = '__alkstore_enqueue';
+
+-- Validates the arguments, and skips the row if an unexpired job with the same unique_key is waiting for its first claim.
+-- The condition lets a valid job without options skip the nested triggers, which saves a tenth of the statement's work. It must
+-- be true for every row that the body would reject.
+CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_check BEFORE INSERT ON alkstore_enqueue
+WHEN NEW.job_id <> -1
+  OR coalesce(
+    NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s, NEW.outbox, NEW.unique_key, NEW.serial_key) IS NOT NULL
+  OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255
+  OR instr(CAST(NEW.queue AS BLOB), x'00') > 0 OR substr(NEW.queue, 1, 11) = '__alkstore_'
+  OR typeof(NEW.payload) <> 'text' OR length(CAST(NEW.payload AS BLOB)) > 2000
+  OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(NEW.payload)
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
+  WHERE NEW.outbox IS NOT NULL
+    AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
+  -- In a BEFORE trigger, an ID that SQLite has not assigned yet reads as -1.
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
+  VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
+  INSERT INTO __alkstore_check_options(
+    delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  VALUES (
+    NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
+    NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  SELECT RAISE(IGNORE) WHERE NEW.unique_key IS NOT NULL AND EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = (
+        SELECT max(id) FROM __alkstore_key
+        WHERE queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AND unique_key = NEW.unique_key)
+      AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+END;
+
+-- Stores the job. `ready` (see tables.sql) starts as 1 if the job is due and 0 if it is delayed. It starts as 2 if another live
+-- job has its serial_key.
+CREATE TRIGGER IF NOT EXISTS __alkstore_enqueue_call AFTER INSERT ON alkstore_enqueue
+BEGIN
+  -- An explicit -1 passed the check above.
+  SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id < 1;
+  -- Delete first, so that the pages of a large payload can be reused to store it.
+  DELETE FROM alkstore_enqueue WHERE job_id = NEW.job_id;
+  INSERT INTO __alkstore_payload(id, payload)
+  SELECT NEW.job_id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+    created_at, run_at, expires_at, ready, due_at)
+  SELECT
+    NEW.job_id, t.queue,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      WHEN length(CAST(NEW.payload AS BLOB)) <= 2000 THEN NEW.payload
+    END,
+    coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), coalesce(NEW.visibility_timeout_s, 300),
+    coalesce(NEW.backoff_base_s, 5), NEW.dead_letter_retention_s,
+    t.now, t.due, t.now + NEW.expires_s,
+    iif(NEW.serial_key IS NOT NULL AND EXISTS (
+      SELECT 1 FROM __alkstore_key k WHERE k.queue = t.queue AND k.serial_key = NEW.serial_key), 2, t.due <= t.now),
+    iif(t.due > t.now, t.due, 0)
+  FROM (
+    SELECT
+      coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, c.now,
+      coalesce(c.now + NEW.delay_s, CAST(NEW.run_at AS INTEGER), c.now) AS due
+    FROM __alkstore_clock c) t;
+  INSERT INTO __alkstore_add_keys(id, unique_key, serial_key) VALUES (NEW.job_id, NEW.unique_key, NEW.serial_key);
+END;
+
+-- The slow path of a claim: updates `ready` (see tables.sql) for the jobs of `queue` that the passage of time has affected.
+--
+-- Changes: __alkstore_job_2. Dead-lettering a job also changes __alkstore_dead_job and __alkstore_key.
+--
+-- Usually there is nothing to do, and the WHEN clause finds that out with three index probes. They match the three branches of
+-- the UNION ALL:
+-- 1. Jobs whose delay has ended or whose lease has expired become claimable (1). A lapsed job with no attempts left is
+--    dead-lettered instead (NULL), and a job that is past expires_at is set aside for a sweep (-1).
+-- 2. Claimable jobs that are past expires_at are set aside (-1), so that later claims do not have to skip them.
+-- 3. Jobs that were set aside become claimable again (1) if the clock has moved back to before their expiry.
+--
+-- Each branch moves at most 10,000 jobs, so that no claim holds the write lock for long. Later claims move the rest. This is a
+-- separate trigger to keep the claim's own trigger short (see "Performance rules" in install.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_promote(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_promote_call INSTEAD OF INSERT ON __alkstore_promote
+WHEN EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND ready = 0 AND due_at <= NEW.now)
+  OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now)
+  OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
+BEGIN
+  INSERT INTO __alkstore_move(id, ready, now)
+  SELECT id, ready, NEW.now FROM (
+    SELECT id, CASE
+        WHEN claim_expires_at < NEW.now AND attempts - released >= max_attempts THEN NULL
+        WHEN expires_at < NEW.now THEN -1
+        ELSE 1
+      END AS ready
+    FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = NEW.queue AND __alkstore_job_2.ready = 0 AND due_at <= NEW.now
+    ORDER BY due_at, id
+    LIMIT 10000)
+  UNION ALL
+  SELECT id, -1, NEW.now FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = 1 AND expires_at < NEW.now
+    LIMIT 10000)
+  UNION ALL
+  SELECT id, 1, NEW.now FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now
+    LIMIT 10000);
+END;
+
+-- Sets `ready` for one job, or dead-letters the job if `ready` is NULL. Jobs are updated one at a time because, with UPDATE ...
+-- WHERE id IN (...), SQLite may scan all jobs if ANALYZE ran while the table was small.
+-- The lapsed parent of a batch that is being cancelled is blocked instead (cancel_batch.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_move(id, ready, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
+BEGIN
+  INSERT INTO __alkstore_bury(id, last_error, died_at) VALUES (iif(NEW.ready IS NULL, NEW.id, NULL), 'max attempts exceeded', NEW.now);
+  UPDATE __alkstore_job_2 SET ready = iif(claim_expires_at IS NULL OR (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.ready, 2)
+  WHERE id = NEW.id;
+END;
+
+-- alkstore_claim: Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a
+-- lease that lasts for the job's visibility timeout. If the lease expires, any worker can claim the job again as the
+-- next attempt.
+--
+-- - `queue`: the queue name.
+-- - `worker_id`: a name for the worker, shown in `alkstore_jobs`.
+-- - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
+-- - `outbox`: the name of an outbox, given instead of `queue`.
+--
+-- Read the jobs from `alkstore_claimed_json` in `RETURNING`, or from `alkstore_claimed` in the same transaction. Make
+-- only one claim per statement. A job that must run `alone` is always returned by itself. A queue's limits can reduce
+-- the number of jobs; see `alkstore_set_limit` and `alkstore_set_shared_limit`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('emails', 'worker-1', 10)
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json);
+
+-- Changes: __alkstore_job_2 and __alkstore_claimed. Dead-lettering a job also changes the tables of bury.sql. With history, a
+-- lapsed claim is recorded in __alkstore_attempt.
+--
+-- alkstore_claim validates the arguments and calls __alkstore_claim, which reads the first n entries of the _ready index and
+-- calls __alkstore_take for each. The write lock keeps other claims out, so there are no locked rows to skip.
+--
+-- Two slow paths run only if an index probe finds work for them:
+-- 1. No background process reacts when a delay ends, a lease expires or a job expires, so the claim has to update those jobs
+--    before it chooses (see promote.sql).
+-- 2. If a possible poison job is ready, the batch is cut short so that the job is claimed alone (see __alkstore_claim).
+
+-- Result table: the jobs of the most recent claim, in claim order.
+CREATE TABLE IF NOT EXISTS __alkstore_claimed (
+  position INTEGER PRIMARY KEY,
+  job_id   INTEGER NOT NULL
+);
+
+-- alkstore_claimed: Lists the jobs of the most recent claim in this database. Read it in the same transaction as the
+-- claim.
+--
+-- - `job_id`, `attempt`: identify the claim. The attempt number starts at 1, is never reused, and acts as a fencing
+--   token.
+-- - `queue`, `payload`, `priority`, `max_attempts`, `serial_key`: the values that the job was enqueued with.
+-- - `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+--   expires.
+-- - `created_at`, `run_at`, `expires_at`: when the job was enqueued, became due and expires (NULL if it does not).
+-- - `alone`: 1 if an earlier lease on the job expired and this is its last attempt. The job may be crashing its workers,
+--   so the worker should run no other job at the same time.
+-- - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
+--   not include released claims, and it starts at 1 again after a revive.
+-- - `limited`: 1 if the queue has a limit. Start such a job immediately, and do not prefetch more of them.
+--
+-- Example:
+--   SELECT job_id, attempt, payload FROM alkstore_claimed;
+CREATE VIEW IF NOT EXISTS alkstore_claimed AS
+SELECT
+  j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
+  j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
+FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
+ORDER BY c.position;
+
+-- alkstore_claimed_brief: Has the same columns as `alkstore_claimed`, but `payload` is NULL if it is larger than 2000
+-- bytes. Read such a payload from `alkstore_jobs` after the commit. A payload that the client cannot read then costs the
+-- job one attempt instead of rolling back the claim.
+--
+-- Example:
+--   SELECT job_id, attempt, payload FROM alkstore_claimed_brief;
+CREATE VIEW IF NOT EXISTS alkstore_claimed_brief AS
+SELECT
+  j.id AS job_id, j.queue, j.payload,
+  j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
+  j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
+  iif(instr(j.queue, '/tenant=') AND EXISTS (
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
+    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
+FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
+ORDER BY c.position;
+
+-- alkstore_claimed_json: Returns the rows of `alkstore_claimed` as a single value, for use in `RETURNING`.
+--
+-- - `jobs`: a JSON array with one object per job, or `[]` if no job was claimed. Each `payload` is a string that
+--   contains the JSON text.
+--
+-- A job is omitted if its escaped payload exceeds SQLite's maximum text length. Its leases then expire until it is dead,
+-- so it cannot block the queue. Only payloads stored before the payload limit was introduced can be that large.
+--
+-- Example:
+--   SELECT jobs FROM alkstore_claimed_json;
+
+-- SQLite's default maximum text length is 1,000,000,000 bytes. Escaping at most doubles valid JSON, so a payload of up to
+-- 499,000,000 bytes always fits. For a larger one, the view computes the escaped length, in which each quote, backslash, tab,
+-- line feed and carriage return counts twice. LIMIT -1 (no limit) keeps SQLite from flattening the subquery.
+CREATE VIEW IF NOT EXISTS alkstore_claimed_json(jobs) AS
+SELECT json_group_array(json_object(
+  'job_id', job_id, 'queue', queue, 'payload', payload, 'attempt', attempt, 'claim_expires_at', claim_expires_at,
+  'priority', priority, 'max_attempts', max_attempts, 'worker_id', worker_id, 'claimed_at', claimed_at, 'run_at', run_at,
+  'expires_at', expires_at, 'created_at', created_at, 'alone', alone, 'serial_key', serial_key,
+  'counted_attempt', counted_attempt, 'limited', limited))
+FROM (SELECT * FROM alkstore_claimed LIMIT -1)
+WHERE length(CAST(payload AS BLOB)) <= 499000000
+  OR 2 * length(CAST(payload AS BLOB)) - length(CAST(
+    replace(replace(replace(replace(replace(payload, char(34), ''), char(92), ''), char(9), ''), char(10), ''), char(13), '')
+    AS BLOB)) <= 999000000;
+
+CREATE VIEW IF NOT EXISTS alkstore_claim(queue, worker_id, n, outbox) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_check INSTEAD OF INSERT ON alkstore_claim
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_claim(queue, worker_id, n, now)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    (SELECT now FROM __alkstore_clock));
+END;
+
+-- Leases the job `id` to a worker and adds it to the result. The job moves to the _due index, where a later claim finds it if
+-- the lease expires. A claim_expires_at that is already set belongs to an expired lease. That case is rare, so it is left to
+-- __alkstore_take_over, and RAISE(IGNORE) ends the trigger before that call for all other jobs.
+CREATE VIEW IF NOT EXISTS __alkstore_take(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_take_call INSTEAD OF INSERT ON __alkstore_take
+BEGIN
+  INSERT INTO __alkstore_claimed(job_id) VALUES (NEW.id);
+  UPDATE __alkstore_job_2 SET
+    worker_id = NEW.worker_id,
+    claimed_at = NEW.now,
+    attempts = attempts + 1,
+    claim_expires_at = NEW.now + visibility_timeout_s,
+    ready = 0,
+    due_at = NEW.now + visibility_timeout_s + 1
+  WHERE id = NEW.id AND claim_expires_at IS NULL;
+  SELECT RAISE(IGNORE) WHERE changes() = 1;
+  INSERT INTO __alkstore_take_over(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+END;
+
+-- Leases a job whose last lease has expired, and records that in the history and in `lapsed`.
+CREATE VIEW IF NOT EXISTS __alkstore_take_over(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_take_over_call INSTEAD OF INSERT ON __alkstore_take_over
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'lapsed');
+  UPDATE __alkstore_job_2 SET
+    worker_id = NEW.worker_id,
+    claimed_at = NEW.now,
+    attempts = attempts + 1,
+    claim_expires_at = NEW.now + visibility_timeout_s,
+    ready = 0,
+    due_at = NEW.now + visibility_timeout_s + 1,
+    lapsed = 1
+  WHERE id = NEW.id;
+END;
+
+-- Claims up to `n` jobs. The caller has validated the arguments and read the clock. A claim on a limited queue or a tenant's goes
+-- to admit.sql instead, which calls this view again with a lower `n` and `admitted` set.
+--
+-- The query checks due_at although ready = 1, because the clock may have moved backward since the job was promoted. It checks
+-- expires_at because more jobs may have expired than one call of __alkstore_promote moves.
+--
+-- The LIMIT is `n` unless the _alone index contains a possible poison job. In that case the subquery looks for the first such
+-- job among the next `n`. The batch ends just before that job or, if the job comes first, consists of only that job. If it then
+-- crashes the worker, no other job of the batch loses an attempt.
+CREATE VIEW IF NOT EXISTS __alkstore_claim(queue, worker_id, n, now, admitted) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
+WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
+  AND (NEW.admitted OR NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+BEGIN
+  INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
+
+  INSERT INTO __alkstore_take(id, worker_id, now)
+  SELECT id, NEW.worker_id, NEW.now
+  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+  WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+  ORDER BY priority DESC, run_at, id
+  LIMIT iif(
+    NEW.n > 1 AND EXISTS (
+      SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
+      WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
+        AND attempts - released = max_attempts - 1 AND due_at <= NEW.now),
+    (SELECT coalesce(min(max(position - 1, 1)), NEW.n)
+     FROM (
+       SELECT
+         row_number() OVER (ORDER BY priority DESC, run_at, id) AS position,
+         (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1 AS alone
+       FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+       WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+       ORDER BY priority DESC, run_at, id
+       LIMIT NEW.n)
+     WHERE alone),
+    NEW.n);
+END;
+
+-- The part of a claim that enforces a queue's limits (set_limit.sql and shared_limit.sql). It repeats the claim with a lower n, and
+-- records the jobs that it took. The write lock keeps other claims out.
+--
+-- Changes: __alkstore_queue_limit, if the claim takes a job. For a tenant, also __alkstore_inherited_limit.
+
+-- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
+-- row, and the first claim after a change updates that row. set_limit therefore changes one row, however many tenants there are.
+-- The tenant for notices inherits no limits.
+CREATE VIEW IF NOT EXISTS __alkstore_inherit_limit(queue, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_inherit_limit_call INSTEAD OF INSERT ON __alkstore_inherit_limit
+WHEN NEW.n > 0 AND instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s, inherited)
+  SELECT NEW.queue, prefix.concurrency, prefix.rate, prefix.per_s, 1
+  FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit prefix ON prefix.queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)
+    AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
+  WHERE (prefix.queue IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.queue))
+    AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(NEW.queue));
+END;
+
+-- How many jobs each limited queue may deliver now, which is negative if a lowered limit is exceeded. The rate allows each job whose
+-- first tick falls within this second. Ticks before this second are lost, so there is no burst.
+CREATE VIEW IF NOT EXISTS __alkstore_allowance(queue, jobs) AS
+SELECT l.queue, min(
+  coalesce(l.concurrency - (
+    SELECT count(*) FROM json_each(l.held) h
+    WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now), 2147483647),
+  coalesce(((c.now + 1) * l.rate - max(l.next_tick, c.now * l.rate) + l.per_s - 1) / l.per_s, 2147483647))
+FROM __alkstore_queue_limit l, (SELECT (SELECT now FROM __alkstore_clock) AS now) c;
+
+-- Claims for a queue that has limits or is a tenant's. A tenant whose limits are still out of date has no backlog, and its claim
+-- does nothing. Otherwise it could dead-letter an expired job, and take the notice or the parent without regard to the limits.
+CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
+  INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
+      THEN 0
+      ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
+    END,
+    NEW.now, 1);
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
+
+-- Applies the shared limit first, so that a claim that it holds back does not copy the limits of a prefix.
+CREATE VIEW IF NOT EXISTS __alkstore_admit_shared(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_admit_shared_call INSTEAD OF INSERT ON __alkstore_admit_shared
+BEGIN
+  INSERT INTO __alkstore_admit(queue, worker_id, now, n)
+  VALUES (NEW.queue, NEW.worker_id, NEW.now, coalesce((
+    SELECT min(NEW.n, jobs) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))), NEW.n));
+END;
+
+-- Charges the jobs in __alkstore_claimed to the queue's own limits and to its shared ones.
+CREATE VIEW IF NOT EXISTS __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_record_admitted_call INSTEAD OF INSERT ON __alkstore_record_admitted
+WHEN EXISTS (SELECT 1 FROM __alkstore_claimed) AND EXISTS (SELECT 1 FROM __alkstore_queue_limit)
+BEGIN
+  INSERT INTO __alkstore_charge_limit(now, queue) VALUES (NEW.now, NEW.queue);
+  INSERT INTO __alkstore_charge_limit(now, queue)
+  VALUES (NEW.now, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)));
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_charge_limit(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_charge_limit_call INSTEAD OF INSERT ON __alkstore_charge_limit
+BEGIN
+  UPDATE __alkstore_queue_limit SET
+    next_tick = coalesce(max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed), 0),
+    reopens_at = coalesce(  -- the second of the new next_tick, if that is not the current second
+      nullif((max(next_tick, NEW.now * rate) + per_s * (SELECT count(*) FROM __alkstore_claimed)) / rate, NEW.now), reopens_at),
+    held = iif(concurrency IS NULL, '[]', (
+      SELECT json_group_array(job_id) FROM (
+        SELECT h.value AS job_id FROM json_each(held) h
+        WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
+        UNION
+        SELECT job_id FROM __alkstore_claimed)))
+  WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL;
+END;
+
+-- Every claim evaluates this trigger, and pays for its size even if the condition is false. It therefore only passes the claim on.
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
+WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+BEGIN
+  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+END;
+
+-- alkstore_find_claims: Finds the jobs that a call of `alkstore_claim_with_capacity` has claimed, for a worker that did
+-- not receive its result. If that call has not claimed any jobs yet, it never will. Use it before the instance claims
+-- from the queue again.
+--
+-- - `queue`: the queue name.
+-- - `instance`, `request`: the values that were passed to `alkstore_claim_with_capacity`.
+-- - `peek`: if 1, the call changes no claim, so one that is still on its way can succeed. Default: 0.
+--
+-- Read the jobs whose claims are still valid as after `alkstore_claim`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_find_claims(queue, instance, request) VALUES ('emails', '7f3a9c', 1)
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json);
+
+-- Changes: __alkstore_receipt and __alkstore_claimed.
+--
+-- A claim that names its instance and request leaves a receipt, which lists its jobs as a JSON object of IDs and attempts. This call
+-- leaves an empty receipt if there is none, and a claim that finds a receipt takes no jobs. Each claim deletes the earlier receipts
+-- of its instance and queue. Those of workers that have exited are pruned after kept_until, an hour after the longest lease ended.
+CREATE TABLE IF NOT EXISTS __alkstore_receipt (
+  instance   TEXT NOT NULL,
+  queue      TEXT NOT NULL,
+  request    INTEGER NOT NULL,
+  kept_until INTEGER NOT NULL,
+  claims     TEXT NOT NULL
+);
+
+-- This is not a primary key, so that INDEXED BY can name it. Without that, outdated statistics can cause a scan of all receipts.
+CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_receipt_request ON __alkstore_receipt (instance, queue, request);
+CREATE INDEX IF NOT EXISTS __alkstore_receipt_kept ON __alkstore_receipt (kept_until);
+
+-- Validates the name of a claim. The caller has decided that it needs one.
+CREATE VIEW IF NOT EXISTS __alkstore_check_request(instance, request) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_request_call INSTEAD OF INSERT ON __alkstore_check_request
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('instance', NEW.instance);
+  INSERT INTO __alkstore_check_option(name, value, least) VALUES ('request', coalesce(NEW.request, 0), 1);
+END;
+
+-- Receipts are deleted one at a time, because a DELETE in a trigger cannot have INDEXED BY. See also __alkstore_move.
+CREATE VIEW IF NOT EXISTS __alkstore_delete_receipt(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_receipt_call INSTEAD OF INSERT ON __alkstore_delete_receipt
+BEGIN
+  DELETE FROM __alkstore_receipt WHERE rowid = NEW.id;
+END;
+
+-- Adds a receipt for the jobs in __alkstore_claimed, and deletes up to 100 expired ones.
+CREATE VIEW IF NOT EXISTS __alkstore_add_receipt(instance, queue, request) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_receipt_call INSTEAD OF INSERT ON __alkstore_add_receipt
+BEGIN
+  INSERT INTO __alkstore_receipt(instance, queue, request, kept_until, claims)
+  SELECT
+    NEW.instance, NEW.queue, NEW.request, coalesce(max(j.claim_expires_at), (SELECT now FROM __alkstore_clock)) + 3600,
+    json_group_object(CAST(j.id AS TEXT), j.attempts)
+  FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id;
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
+  WHERE kept_until < (SELECT now FROM __alkstore_clock)
+  ORDER BY kept_until
+  LIMIT 100;
+END;
+
+CREATE VIEW IF NOT EXISTS alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_find_claims_call INSTEAD OF INSERT ON alkstore_find_claims
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('peek', NEW.peek, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_add_receipt(instance, queue, request)
+  SELECT NEW.instance, NEW.queue, NEW.request
+  WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
+    AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+      WHERE instance = NEW.instance AND queue = NEW.queue AND request = NEW.request);
+  INSERT INTO __alkstore_claimed(job_id)
+  SELECT j.id
+  FROM __alkstore_receipt r INDEXED BY __alkstore_receipt_request
+  CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
+  WHERE r.instance = NEW.instance AND r.queue = NEW.queue AND r.request = NEW.request
+    AND +j.queue = NEW.queue AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
+  ORDER BY j.priority DESC, j.run_at, j.id;
+END;
+
+-- alkstore_claim_with_capacity: Claims jobs like `alkstore_claim`, for a worker that prefetches jobs or runs several at
+-- once. The batch ends before a job that the worker could not start in time.
+--
+-- - `queue`, `worker_id`, `n`, `outbox`: the same as in `alkstore_claim`.
+-- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
+--   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
+-- - `idle`: 1 if the worker has no other jobs, and 0 otherwise. Only an idle worker gets a job that must run `alone`.
+--   Default: 1.
+-- - `instance`, `request`: an optional name for this call, which `alkstore_find_claims` takes if the result is lost.
+--   `instance` is a random text that no other worker uses, and `request` a number that grows with each call.
+--
+-- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_claim_with_capacity(queue, worker_id, n, capacity) VALUES ('emails', 'worker-1', 10, 2)
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json), (SELECT stopped_by FROM alkstore_claim_stop);
+
+-- Changes: the same tables as alkstore_claim, and __alkstore_claim_stop and __alkstore_receipt.
+--
+-- The steps are nested calls, because each needs a value that the previous one has computed:
+-- 1. alkstore_claim_with_capacity validates the arguments and applies the defaults.
+-- 2. __alkstore_offer finds out how many jobs the queue may deliver.
+-- 3. __alkstore_claim_fitting takes those that fit, and __alkstore_set_claim_stop records why it took no more.
+CREATE VIEW IF NOT EXISTS alkstore_claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_with_capacity_check INSTEAD OF INSERT ON alkstore_claim_with_capacity
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 0, NEW.instance, NEW.request);
+END;
+
+-- Result table: why the most recent claim with a capacity ended early. It is empty if that claim did not.
+CREATE TABLE IF NOT EXISTS __alkstore_claim_stop (
+  id     INTEGER PRIMARY KEY,
+  reason TEXT NOT NULL
+);
+
+-- alkstore_claim_stop: Says why the most recent `alkstore_claim_with_capacity` returned fewer than `n` jobs. Read it in
+-- the same transaction as the claim.
+--
+-- - `stopped_by`: `capacity`, `alone`, `limit`, `shared_limit` or `duplicate`. It is NULL if the claim got `n` jobs, a
+--   job that must run alone, or all jobs that were ready.
+--
+-- Example:
+--   SELECT stopped_by FROM alkstore_claim_stop;
+CREATE VIEW IF NOT EXISTS alkstore_claim_stop(stopped_by) AS SELECT (SELECT reason FROM __alkstore_claim_stop);
+
+-- Stores the reason, and writes nothing if it is unchanged.
+CREATE VIEW IF NOT EXISTS __alkstore_set_claim_stop(reason) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_claim_stop_call INSTEAD OF INSERT ON __alkstore_set_claim_stop
+WHEN NEW.reason IS NOT (SELECT reason FROM __alkstore_claim_stop)
+BEGIN
+  DELETE FROM __alkstore_claim_stop WHERE id > 0;
+  INSERT INTO __alkstore_claim_stop(reason) SELECT NEW.reason WHERE NEW.reason IS NOT NULL;
+END;
+
+-- The first trigger claims from a queue that has no limits and is not a tenant's, and the second passes on the claims of all others.
+-- A claim that names its instance and request goes through the third, which calls this view again without them.
+CREATE VIEW IF NOT EXISTS __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_call INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue)
+BEGIN
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, capacity, idle, keys_may_wait, now)
+  VALUES (
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NULL
+  AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
+BEGIN
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
+    SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
+    WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
+WHEN coalesce(NEW.instance, NEW.request) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
+END;
+
+-- No job of a limited queue may wait for a handler, so the capacity lowers n there, like the limits themselves. `shared` is what the
+-- shared limit leaves of n, or NULL without one. A claim that it holds back does not copy the limits of a prefix.
+CREATE VIEW IF NOT EXISTS __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now)
+  VALUES (
+    NEW.queue, NEW.worker_id,
+    CASE
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue) THEN 0
+      WHEN NOT instr(NEW.queue, '/tenant=') THEN NEW.n
+      WHEN EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)) THEN 0
+      WHEN NEW.shared = 0 THEN NEW.n
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = NEW.queue) AND EXISTS (  -- as in __alkstore_admit
+        SELECT 1 FROM __alkstore_queue_limit WHERE queue IN (NEW.queue, substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') + 7)))
+        AND substr(NEW.queue, instr(NEW.queue, '/tenant=') + 8) <> '__alkstore_notices'
+      THEN 0
+      ELSE NEW.n
+    END,
+    coalesce(
+      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
+    NEW.shared, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+END;
+
+-- Claims unless the request has a receipt or a later one has, and leaves a receipt (find_claims.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
+BEGIN
+  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  SELECT 'duplicate' FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
+  SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
+  WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+  INSERT INTO __alkstore_delete_receipt(id)
+  SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
+  INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
+END;
+
+-- The claimable jobs. The last three columns say what a job needs from the worker that claims it. A query adds the claim order.
+CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
+SELECT
+  id, queue, priority, run_at, due_at, expires_at,
+  (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
+  max_attempts = 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
+WHERE ready = 1;
+
+-- Takes up to n jobs, or up to `allowed` on a limited queue, and stops before the first that does not fit. Numbering the jobs is slow,
+-- so it is done only if a cheaper search has found one that may not fit. claim.sql explains the conditions on due_at and expires_at.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
+BEGIN
+  INSERT INTO __alkstore_promote(queue, now) VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
+
+  INSERT INTO __alkstore_take(id, worker_id, now)
+  SELECT id, NEW.worker_id, NEW.now FROM __alkstore_claimable
+  WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+  ORDER BY priority DESC, run_at, id
+  LIMIT CASE
+    WHEN NEW.n <= 0 THEN 0
+    WHEN EXISTS (
+        SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_alone
+        WHERE queue = NEW.queue AND ready = 1 AND (lapsed = 1 OR claim_expires_at IS NOT NULL)
+          AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
+      OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
+        SELECT 1 FROM (
+          SELECT CASE WHEN has_one_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
+          WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+          ORDER BY priority DESC, run_at, id
+          LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
+        WHERE must_start)
+    THEN (
+      SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
+      FROM (
+        SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone,
+          has_one_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
+        FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT coalesce(NEW.allowed, NEW.n))
+      WHERE alone OR must_start AND position > NEW.capacity)
+    ELSE coalesce(NEW.allowed, NEW.n)
+  END;
+
+  -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
+  INSERT INTO __alkstore_set_claim_stop(reason)
+  VALUES ((
+    SELECT CASE
+      WHEN taken >= NEW.n THEN NULL
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.capacity, 'shared_limit', iif(taken = NEW.capacity, 'capacity', 'limit'))
+      WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
+      ELSE (
+        SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
+        WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
+        ORDER BY priority DESC, run_at, id
+        LIMIT 1)
+    END
+    FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
+  SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
+
+-- alkstore_claim_with_key_prefetch: Claims jobs like `alkstore_claim_with_capacity`, but jobs with a `serial_key` may
+-- exceed the capacity. The call still returns at most one job for each key. If the worker crashes, all those keys are
+-- blocked until the leases expire.
+--
+-- - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`, `outbox`: the same as in `alkstore_claim_with_capacity`.
+-- - `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
+--   claimed only among the first `capacity` jobs. Default: `n`.
+--
+-- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity) VALUES ('emails', 'worker-1', 100, 10)
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json), (SELECT stopped_by FROM alkstore_claim_stop);
+
+-- Changes: the same tables as alkstore_claim_with_capacity, whose file has the steps that follow the validation.
+CREATE VIEW IF NOT EXISTS alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_with_key_prefetch_check INSTEAD OF INSERT ON alkstore_claim_with_key_prefetch
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
+  VALUES (
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue), NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER), coalesce(CAST(NEW.idle AS INTEGER), 1), 1, NEW.instance, NEW.request);
+END;
+
+-- alkstore_ack: Acknowledges a claimed job as done and deletes it.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes. Each row of a multi-row `INSERT` is
+-- checked separately.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id;
+
+-- Changes: both calls in this file delete from __alkstore_key, __alkstore_job_2 and __alkstore_payload. The key must be deleted
+-- before the job, so that its trigger can unblock the next job with the same serial_key (see keys.sql). With history, they also
+-- add a row to __alkstore_attempt.
+CREATE VIEW IF NOT EXISTS alkstore_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_ack_call INSTEAD OF INSERT ON alkstore_ack
+BEGIN
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  DELETE FROM __alkstore_key WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+-- alkstore_ack_batch: Acknowledges claimed jobs like `alkstore_ack`, but does not require the attempt number.
+--
+-- - `queue`, `job_id`: the values that the claim returned.
+-- - `attempt`: if NULL (the default), the attempt is not checked, so a worker that has lost its lease could ack another
+--   worker's claim.
+--
+-- With `RETURNING`, the statement returns a row for each job that was acked.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_ack_batch(queue, job_id, attempt) VALUES ('emails', 1, 1), ('emails', 2, 1) RETURNING job_id;
+CREATE VIEW IF NOT EXISTS alkstore_ack_batch(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_ack_batch_call INSTEAD OF INSERT ON alkstore_ack_batch
+BEGIN
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt)
+  VALUES (NEW.queue, NEW.job_id, coalesce(NEW.attempt, (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = coalesce(NEW.attempt, attempt));
+  DELETE FROM __alkstore_key WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+-- Validates the queue name and records the attempt, for every kind of ack. Both are rarely needed, and one nested call for the two
+-- is cheaper than one for each. The condition must be true for every name that __alkstore_check_name rejects.
+CREATE VIEW IF NOT EXISTS __alkstore_before_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before_ack
+WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
+  OR instr(NEW.queue, '/tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_record_attempt(id, outcome)
+  VALUES ((SELECT id FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt), 'done');
+END;
+
+-- alkstore_retry: Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the
+-- dead-letter queue instead.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `error`: a message, stored as `retry_error`. NULL (the default) keeps the previous message.
+-- - `delay_s`: seconds to wait before the next attempt. The default is exponential backoff with jitter: between half and
+--   all of `min(3600, backoff_base_s * 2^(attempt - 1))` seconds, not counting released attempts.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_retry(queue, job_id, attempt, error) VALUES ('emails', 1, 1, 'timeout') RETURNING job_id;
+
+-- Changes: __alkstore_job_2, and __alkstore_attempt with history. If no attempts are left, also the tables of bury.sql.
+--
+-- The backoff is a random number of seconds from half of `cap` (rounded up) to `cap`. The shift stops at 12 to prevent
+-- overflow, which loses nothing because 2^12 already exceeds the maximum of 3600. random() is made non-negative with a mask,
+-- because abs() fails on the smallest integer.
+CREATE VIEW IF NOT EXISTS alkstore_retry(queue, job_id, attempt, error, delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_retry_call INSTEAD OF INSERT ON alkstore_retry
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+
+  -- Dead-letter the job if it has no attempts left. The error is converted to text as in fail.sql.
+  INSERT INTO __alkstore_bury(id, last_error, died_at, error)
+  VALUES (
+    (SELECT id FROM __alkstore_job_2 WHERE id = NEW.job_id AND attempts - released >= max_attempts),
+    coalesce(
+      substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536),
+      'max attempts exceeded'),
+    (SELECT now FROM __alkstore_clock),
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536));
+
+  INSERT INTO __alkstore_postpone(id, delay_s, error, now)
+  VALUES (
+    NEW.job_id,
+    coalesce(CAST(NEW.delay_s AS INTEGER), (
+      SELECT (cap + 1) / 2 + (random() & 0x7fffffff) % (cap - (cap + 1) / 2 + 1)
+      FROM (
+        SELECT min(3600, backoff_base_s << min(attempts - released - 1, 12)) AS cap
+        FROM __alkstore_job_2 WHERE id = NEW.job_id))),
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536),
+    (SELECT now FROM __alkstore_clock));
+END;
+
+-- Ends the claim and makes the job due in `delay_s` seconds. It does nothing if the job has just been dead-lettered.
+-- The parent of a batch that is being cancelled is blocked (cancel_batch.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_postpone(id, delay_s, error, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_postpone_call INSTEAD OF INSERT ON __alkstore_postpone
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'retried', NEW.error);
+  UPDATE __alkstore_job_2 SET
+    worker_id = NULL,
+    claimed_at = NULL,
+    claim_expires_at = NULL,
+    run_at = NEW.now + NEW.delay_s,
+    retry_error = coalesce(NEW.error, retry_error),
+    ready = iif((SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.delay_s = 0, 2),
+    due_at = iif(NEW.delay_s > 0, NEW.now + NEW.delay_s, 0)
+  WHERE id = NEW.id;
+END;
+
+-- alkstore_release: Returns a claimed job to its queue unprocessed, for example during a graceful shutdown or when a
+-- remote service asks the worker to slow down. The claim does not count toward `max_attempts`.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `delay_s`: seconds until the job can be claimed again, which becomes its `run_at`. With 0 or NULL (the default), the
+--   job is ready immediately and keeps its `run_at`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_release(queue, job_id, attempt) VALUES ('emails', 1, 1) RETURNING job_id;
+
+-- Changes: __alkstore_job_2. The call increments `released` instead of decrementing `attempts`, so that the attempt number is
+-- not reused.
+CREATE VIEW IF NOT EXISTS alkstore_release(queue, job_id, attempt, delay_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_release_call INSTEAD OF INSERT ON alkstore_release
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+END;
+
+-- Releases the job `id`. The caller has checked the claim. The parent of a batch that is being cancelled is blocked. So is
+-- a parent that has used no other attempt, if a child was revived during this claim.
+CREATE VIEW IF NOT EXISTS __alkstore_release(id, delay_s) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_release_job INSTEAD OF INSERT ON __alkstore_release
+BEGIN
+  UPDATE __alkstore_job_2 SET
+    worker_id = NULL,
+    claimed_at = NULL,
+    claim_expires_at = NULL,
+    released = released + 1,
+    ready = iif((
+      SELECT cancelled_at IS NOT NULL OR attempts = released + 1
+        AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL)
+      FROM __alkstore_batch WHERE id = NEW.id), 2, 1),
+    due_at = 0
+  WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET
+    ready = iif(ready = 2, 2, 0),
+    (run_at, due_at) = (SELECT now + CAST(NEW.delay_s AS INTEGER), now + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_clock)
+  WHERE id = NEW.id AND CAST(NEW.delay_s AS INTEGER) > 0;
+END;
+
+-- alkstore_fail: Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `error`: a message, stored as `last_error`. Default: `failed`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('emails', 1, 1, 'no such user') RETURNING job_id;
+
+-- Changes: __alkstore_job_2, __alkstore_dead_job and __alkstore_key (see bury.sql).
+--
+-- The error is stored as text of at most 65536 characters. A whole number that the driver bound as REAL is stored without '.0'.
+-- The unary plus removes the affinity of the cast, so that text such as '007' is not compared as a number.
+CREATE VIEW IF NOT EXISTS alkstore_fail(queue, job_id, attempt, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fail_call INSTEAD OF INSERT ON alkstore_fail
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO __alkstore_bury(id, last_error, died_at)
+  VALUES (
+    NEW.job_id,
+    coalesce(substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), 'failed'),
+    (SELECT now FROM __alkstore_clock));
+END;
+
+-- alkstore_heartbeat: Extends the lease on a claimed job.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `extend_s`: the new length of the lease, in seconds from now. It is not added to the remaining time. Default: the
+--   job's `visibility_timeout_s`.
+--
+-- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
+-- job is no longer processing under that attempt. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('emails', 1, 1, 60) RETURNING job_id;
+
+-- Changes: __alkstore_job_2. due_at moves with the lease, because claims use it to find expired leases (see tables.sql).
+CREATE VIEW IF NOT EXISTS alkstore_heartbeat(queue, job_id, attempt, extend_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_heartbeat_call INSTEAD OF INSERT ON alkstore_heartbeat
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  UPDATE __alkstore_job_2 SET
+    claim_expires_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s, visibility_timeout_s),
+    ready = 0,
+    due_at = (SELECT now FROM __alkstore_clock) + coalesce(NEW.extend_s, visibility_timeout_s) + 1
+  WHERE id = NEW.job_id;
+END;
+
+-- alkstore_settle_batch: Sends the outcomes or heartbeats of several claims, with one row for each claim.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `outcome`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
+--   whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
+--   `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `alkstore_doctor`.
+-- - `error`: the message of a `retry`, `fail` or `decline`.
+-- - `delay_s`: the delay of a `retry`, `release` or `decline`.
+--
+-- With `RETURNING`, the statement returns a row for each outcome that was accepted. The other claims are no longer valid.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_settle_batch(queue, job_id, attempt, outcome, error)
+--   VALUES ('emails', 1, 1, 'ack', NULL), ('emails', 2, 1, 'retry', 'timeout') RETURNING job_id, attempt;
+
+-- Changes: the tables that ack, retry, fail, release and heartbeat change, and those of decline.sql.
+--
+-- The view's own triggers check the claim, because RAISE(IGNORE) in a nested call would not remove the row from RETURNING.
+CREATE VIEW IF NOT EXISTS alkstore_settle_batch(queue, job_id, attempt, outcome, error, delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- Acks are the common case, so this trigger repeats alkstore_ack instead of calling it.
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_batch_ack INSTEAD OF INSERT ON alkstore_settle_batch
+WHEN coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL
+BEGIN
+  INSERT INTO __alkstore_before_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  DELETE FROM __alkstore_key WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
+END;
+
+-- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_batch_call INSTEAD OF INSERT ON alkstore_settle_batch
+WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL)
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
+      AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
+  INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
+  VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_check_outcome(outcome, error, delay_s) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_outcome_call INSTEAD OF INSERT ON __alkstore_check_outcome
+BEGIN
+  SELECT CASE
+    WHEN NEW.outcome NOT IN ('ack', 'retry', 'fail', 'release', 'decline', 'heartbeat') THEN
+      RAISE(ABORT, 'AK003 invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat')
+    WHEN NEW.error IS NOT NULL AND NEW.outcome NOT IN ('retry', 'fail', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: an error applies only to retry, fail and decline')
+    WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release', 'decline') THEN
+      RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry, release and decline')
+  END;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+END;
+
+-- Makes the call that `outcome` names. One trigger for each is faster than INSERT ... SELECT ... WHERE, which needs a temporary table.
+CREATE VIEW IF NOT EXISTS __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_retry INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'retry'
+BEGIN
+  INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.error, NEW.delay_s);
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_fail INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'fail'
+BEGIN
+  INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.error);
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_release INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'release'
+BEGIN
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_heartbeat INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'heartbeat'
+BEGIN
+  INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+END;
+
+-- The outcome `decline` of settle_batch releases a job that the worker cannot run, stores why, and refunds its rate limits.
+--
+-- Changes: __alkstore_job_2, __alkstore_queue_limit, __alkstore_status and __alkstore_key.
+--
+-- Only a limit's latest charge can be undone, and the charges of one second are interchangeable. Refunding an earlier second would
+-- add its allowance to a later one.
+--
+-- The job's status record gets the negated attempt number, by which doctor recognizes the job until its next claim. Its
+-- result_error gets the reason, so that doctor can tell it from a later error. Only an acked attempt's result_error is ever shown.
+--
+-- The error is converted to text as in fail.sql.
+CREATE TRIGGER IF NOT EXISTS __alkstore_settle_decline INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'decline'
+BEGIN
+  UPDATE __alkstore_queue_limit SET next_tick = next_tick - per_s, reopens_at = min(reopens_at, (next_tick - per_s) / rate)
+  WHERE queue IN (NEW.queue, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)))
+    AND (next_tick - per_s) / rate = (SELECT claimed_at FROM __alkstore_job_2 WHERE id = NEW.job_id);
+  UPDATE __alkstore_job_2 SET retry_error = coalesce(
+    substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
+  WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_save_status(id, queue, result_attempt, error) VALUES (NEW.job_id, NEW.queue, -NEW.attempt, substr(NEW.error, 1, 65536));
+  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+END;
+
+-- alkstore_cancel: Deletes the pending or processing job `job_id` from `queue`. A worker that is running the job is not
+-- interrupted, but its claim becomes invalid. For an outbox message, give `outbox` instead of `queue`.
+--
+-- With `RETURNING`, the statement returns a row if the job was deleted, and no row if there is no such job or it is
+-- dead.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_cancel(queue, job_id) VALUES ('emails', 1) RETURNING job_id;
+
+-- Changes: deletes from __alkstore_key, __alkstore_job_2 and __alkstore_payload. The key must be deleted before the job, so
+-- that its trigger can unblock the next job with the same serial_key (see keys.sql). With history, it adds to __alkstore_attempt
+-- and __alkstore_status.
+CREATE VIEW IF NOT EXISTS alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_call INSTEAD OF INSERT ON alkstore_cancel
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.job_id);
+END;
+
+-- Cancels the live job `id`. cancel_batch also calls this.
+CREATE VIEW IF NOT EXISTS __alkstore_cancel(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
+BEGIN
+  INSERT INTO __alkstore_before_cancel(id) VALUES (NEW.id);
+  DELETE FROM __alkstore_key WHERE id = NEW.id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+END;
+
+-- Records the cancel in the history and in batches. A job without a valid claim leaves no `cancelled` attempt, so it needs a status record.
+CREATE VIEW IF NOT EXISTS __alkstore_before_cancel(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_before_cancel_call INSTEAD OF INSERT ON __alkstore_before_cancel
+WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting) OR EXISTS (SELECT 1 FROM __alkstore_batch)
+BEGIN
+  INSERT INTO __alkstore_record_attempt(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_status(id, state, is_needed)
+  VALUES (NEW.id, 'cancelled', iif(EXISTS (SELECT 1 FROM __alkstore_queue_setting), NOT EXISTS (SELECT 1 FROM __alkstore_held WHERE id = NEW.id), 0));
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');
+END;
+
+-- alkstore_cancel_batch: Cancels the job `job_id` of `queue` together with its live children and nested batches. It marks
+-- the batch, so that the parent cannot be claimed and accepts no more children, and then does a limited amount of work.
+-- Repeat the call, in a new transaction each time, until `alkstore_cancelled` shows `done`.
+--
+-- - `n`: the maximum number of jobs to delete. With 0, the batch is only marked. Default: 1000.
+--
+-- A parent is deleted after its live children. A job without children is simply cancelled. Dead jobs stay dead, but the
+-- live children of a dead parent are cancelled. Make only one call per statement.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('emails', 1) RETURNING (SELECT done FROM alkstore_cancelled);
+
+-- Changes: __alkstore_batch, __alkstore_cancelled, and the tables that cancel changes.
+--
+-- The call walks the tree of batches twice, depth first and in ID order. Pass 1 marks the nested batches, which stops all growth.
+-- Pass 2 cancels the children of each batch, and then its parent. The walk consists of moves that each cost a few index probes.
+-- Its position is stored in the root's row, so the next call does not have to descend again: `at_id` is the current batch, and
+-- `after_id` is the last nested batch that was visited from there.
+--
+-- The jobs of a serial_key must go newest first, or a worker could run one without its predecessor. A key can span nested batches,
+-- so pass 2 pauses at the first serial job in one, until pass 3 has cancelled all of them. No index lists a whole tree by ID. Pass 3
+-- therefore reads the children of all batches down to the root's ID, and `after_id` is the last one that it has read.
+
+-- Result table: the result of the most recent call, in at most one row.
+CREATE TABLE IF NOT EXISTS __alkstore_cancelled (
+  id        INTEGER PRIMARY KEY CHECK (id = 1),
+  cancelled INTEGER NOT NULL,
+  done      INTEGER NOT NULL
+);
+
+-- alkstore_cancelled: Shows the result of the most recent `alkstore_cancel_batch` in this database. Read it in the same
+-- transaction as that call.
+--
+-- - `cancelled`: the number of jobs that the call deleted, including parents. It can be 0 although work remains.
+-- - `done`: 1 if nothing is left to cancel, or if the queue has no such job.
+--
+-- Example:
+--   SELECT cancelled, done FROM alkstore_cancelled;
+CREATE VIEW IF NOT EXISTS alkstore_cancelled(cancelled, done) AS
+SELECT coalesce(max(cancelled), 0), coalesce(max(done), 1) FROM __alkstore_cancelled;
+
+CREATE VIEW IF NOT EXISTS alkstore_cancel_batch(queue, job_id, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+-- The result is reset only if it differs from the stored one, so that a call with nothing to do writes nothing.
+CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_batch_check INSTEAD OF INSERT ON alkstore_cancel_batch
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 0 to 2147483647')
+  WHERE CAST(NEW.n AS INTEGER) IS NOT NEW.n OR CAST(NEW.n AS INTEGER) NOT BETWEEN 0 AND 2147483647;
+  INSERT INTO __alkstore_cancelled(id, cancelled, done)
+  SELECT 1, 0, s.done
+  FROM (
+    SELECT NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue) AND NOT EXISTS (
+      SELECT 1 FROM __alkstore_batch
+      WHERE id = NEW.job_id AND +queue = NEW.queue
+        AND (cancelled_at IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.job_id))) AS done) s
+  WHERE (0, s.done) <> (SELECT cancelled, done FROM alkstore_cancelled)
+  ON CONFLICT (id) DO UPDATE SET cancelled = 0, done = excluded.done;
+  INSERT INTO __alkstore_cancel_batch(id, n)
+  SELECT CAST(NEW.job_id + 0 AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000) FROM alkstore_cancelled WHERE NOT done;
+END;
+
+-- The batches that may contain a live job.
+CREATE VIEW IF NOT EXISTS __alkstore_cancellable(id) AS
+SELECT b.id FROM __alkstore_batch b
+WHERE EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = b.id)
+  OR EXISTS (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = b.id AND outcome IS NULL)
+  OR EXISTS (SELECT 1 FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = b.id);
+
+-- Makes up to four moves for each of `n` jobs, because both passes enter and leave a parent. SQLite generates all rows before it
+-- makes the first move, so a huge `n` is capped, also by the range of IDs that the tree can occupy.
+CREATE VIEW IF NOT EXISTS __alkstore_cancel_batch(id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_batch_call INSTEAD OF INSERT ON __alkstore_cancel_batch
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_batch_move(action, next_id)
+  SELECT 'cancel', NEW.id WHERE NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id);
+  INSERT INTO __alkstore_walk_batch(root_id, n)
+  SELECT NEW.id, NEW.n FROM (
+    WITH RECURSIVE moves(remaining) AS (
+      SELECT 4 * min(NEW.n, 100000, 1 + max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
+      FROM __alkstore_batch WHERE id = NEW.id
+      UNION ALL
+      SELECT remaining - 1 FROM moves WHERE remaining > 1)
+    SELECT 1 FROM moves);
+  UPDATE __alkstore_batch SET cancelled_at = NULL
+  WHERE id = NEW.id AND NOT EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.id);
+  UPDATE __alkstore_cancelled SET done = 1
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id)
+    AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL;
+END;
+
+-- Marks the batch `id` and blocks its parent. A parent that is in flight is blocked later, by retry, release or promote.
+CREATE VIEW IF NOT EXISTS __alkstore_mark_batch(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_mark_batch_call INSTEAD OF INSERT ON __alkstore_mark_batch
+WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id AND cancelled_at IS NULL)
+BEGIN
+  UPDATE __alkstore_batch SET cancelled_at = (SELECT now FROM __alkstore_clock), pass = 1, at_id = id, after_id = 0 WHERE id = NEW.id;
+  UPDATE __alkstore_job_2 SET ready = 2 WHERE id = NEW.id AND (claim_expires_at IS NULL OR ready = 1);
+END;
+
+-- Chooses and makes the next move. If another call has ended or revived the current batch, the pass restarts at the root. The
+-- OFFSET 0 keeps SQLite from flattening the subquery, which would compute next_id again for each use.
+CREATE VIEW IF NOT EXISTS __alkstore_walk_batch(root_id, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_walk_batch_call INSTEAD OF INSERT ON __alkstore_walk_batch
+WHEN (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.root_id) IS NOT NULL AND (SELECT cancelled FROM __alkstore_cancelled) < NEW.n
+BEGIN
+  UPDATE __alkstore_batch SET at_id = id, after_id = 0
+  WHERE id = NEW.root_id AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_batch.at_id) IS NULL;
+  INSERT INTO __alkstore_batch_move(action, root_id, at_id, next_id)
+  SELECT
+    CASE
+      WHEN w.pass = 3 THEN 'search'
+      WHEN w.at_id <> NEW.root_id AND (SELECT serial_key FROM __alkstore_key WHERE id = w.next_id) IS NOT NULL THEN 'pause'
+      WHEN w.next_id IS NOT NULL THEN iif(EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = w.next_id), 'enter', 'cancel')
+      WHEN w.pass = 1 THEN 'leave'
+      WHEN NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = w.at_id) THEN 'unmark'
+      WHEN (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = w.at_id LIMIT 1 OFFSET 16) THEN 'trim'
+      ELSE 'finish'
+    END,
+    NEW.root_id, w.at_id, w.next_id
+  FROM (
+    SELECT r.pass, r.at_id, iif(r.pass = 3, (SELECT max(id) FROM __alkstore_child WHERE id > r.id AND id < r.after_id), coalesce(
+      (SELECT id FROM __alkstore_batch INDEXED BY __alkstore_batch_nested WHERE parent_id = r.at_id AND id > r.after_id ORDER BY id LIMIT 1),
+      iif(r.pass = 1, NULL, (
+        SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = r.at_id AND outcome IS NULL ORDER BY id DESC LIMIT 1))
+    )) AS next_id
+    FROM __alkstore_batch r WHERE r.id = NEW.root_id LIMIT 1 OFFSET 0) w;
+END;
+
+-- Makes one move in the batch `at_id`. The actions are:
+--
+--   enter   Marks the nested batch `next_id`, and continues there.
+--   cancel  Cancels the job `next_id`, which has no children.
+--   pause   Starts pass 3.
+--   search  Cancels `next_id` if it is a serial descendant of the root, or resumes pass 2 if it is NULL. To bound the cost, a batch that
+--           is more than 32 levels deep counts if it is marked. At worst, that cancels jobs on behalf of another unfinished call.
+--   trim    Counts and deletes 16 rows of ended children. Deleting the parent would otherwise delete any number of them at once.
+--   leave   Returns to the enclosing batch, or starts pass 2 at the root.
+--   unmark  Leaves, and ends the mark of a dead parent.
+--   finish  Leaves, and cancels the parent.
+CREATE VIEW IF NOT EXISTS __alkstore_batch_move(action, root_id, at_id, next_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_enter INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'enter'
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.next_id);
+  UPDATE __alkstore_batch SET at_id = NEW.next_id, after_id = 0 WHERE id = NEW.root_id;
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_cancel INSTEAD OF INSERT ON __alkstore_batch_move
+WHEN NEW.action IN ('cancel', 'pause', 'search')
+BEGIN
+  UPDATE __alkstore_batch
+  SET pass = iif(NEW.next_id IS NULL, 2, 3), after_id = iif(NEW.action = 'pause', 9223372036854775807, coalesce(NEW.next_id, 0))
+  WHERE id = NEW.root_id AND NEW.action <> 'cancel';
+  SELECT RAISE(IGNORE) WHERE NEW.action = 'pause' OR NEW.action = 'search' AND NOT EXISTS (
+    WITH RECURSIVE up(parent, id, depth) AS (
+      SELECT parent_id, parent_id, 0 FROM __alkstore_child
+      WHERE id = NEW.next_id AND outcome IS NULL AND (SELECT serial_key FROM __alkstore_key WHERE id = NEW.next_id) IS NOT NULL
+      UNION ALL
+      SELECT parent, (SELECT parent_id FROM __alkstore_batch WHERE id = up.id), depth + 1 FROM up WHERE id > NEW.root_id AND depth < 33)
+    SELECT 1 FROM up WHERE id = NEW.root_id OR depth = 33 AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = parent) IS NOT NULL);
+  INSERT INTO __alkstore_mark_batch(id) SELECT parent_id FROM __alkstore_child WHERE id = NEW.next_id AND NEW.action = 'search';
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.next_id);
+  UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_trim INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'trim'
+BEGIN
+  UPDATE __alkstore_batch SET (dead, cancelled) = (
+    SELECT dead + sum(outcome = 'dead'), cancelled + sum(outcome = 'cancelled') FROM (
+      SELECT outcome FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16))
+  WHERE id = NEW.at_id;
+  INSERT INTO __alkstore_forget_child(id)
+  SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16;
+END;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_move_leave INSTEAD OF INSERT ON __alkstore_batch_move
+WHEN NEW.action IN ('leave', 'unmark', 'finish')
+BEGIN
+  UPDATE __alkstore_batch SET pass = 2, after_id = 0 WHERE id = NEW.root_id AND NEW.at_id = NEW.root_id;
+  UPDATE __alkstore_batch SET at_id = (SELECT b.parent_id FROM __alkstore_batch b WHERE b.id = NEW.at_id), after_id = NEW.at_id
+  WHERE id = NEW.root_id AND NEW.at_id <> NEW.root_id;
+  UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.at_id AND NEW.action = 'unmark';
+  SELECT RAISE(IGNORE) WHERE NEW.action <> 'finish';
+  INSERT INTO __alkstore_cancel(id) VALUES (NEW.at_id);
+  UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
+END;
+
+-- Deletes attempts and status records, but keeps the results of children while their parent can run. ops/status.sql reads them.
+--
+-- Changes: __alkstore_attempt, __alkstore_status and __alkstore_child.
+--
+-- A sweep that skipped these results would read all of them again in every chunk, so it moves their prune_at forward instead. The
+-- period doubles up to a day, so that a short keep_s does not cause frequent updates. The child's last attempt stays too, because
+-- its payload tells a client the type of the result.
+
+-- The jobs that have a result for a parent that is live, or dead and within its retention period, and their next prune_at.
+CREATE VIEW IF NOT EXISTS __alkstore_awaited(id, until) AS
+SELECT id, now + min(now - ended_at, 86400) FROM __alkstore_status s, __alkstore_clock
+WHERE (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id)
+  AND (SELECT prune_at < now FROM __alkstore_dead_job WHERE id = s.parent_id) IS NOT 1;
+
+-- Deletes one attempt, or keeps it if `until` is given. promote.sql explains why a sweep does not use DELETE ... WHERE rowid IN (...).
+CREATE VIEW IF NOT EXISTS __alkstore_forget_attempt(id, until) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_attempt_call INSTEAD OF INSERT ON __alkstore_forget_attempt
+BEGIN
+  UPDATE __alkstore_attempt SET prune_at = NEW.until WHERE rowid = NEW.id AND NEW.until;
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.id AND NEW.until IS NULL;
+END;
+
+-- The same for a status record. A deleted result leaves a row in __alkstore_child with the outcome `lost`. Like the other rows, it is
+-- deleted with the parent, and loses the name of an erased tenant.
+CREATE VIEW IF NOT EXISTS __alkstore_forget_status(id, until) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_status_call INSTEAD OF INSERT ON __alkstore_forget_status
+BEGIN
+  UPDATE __alkstore_status SET prune_at = NEW.until WHERE id = NEW.id AND NEW.until;
+  SELECT RAISE(IGNORE) WHERE NEW.until;
+  INSERT INTO __alkstore_child(id, parent_id, queue, outcome)
+  SELECT id, parent_id, queue, 'lost' FROM __alkstore_status s
+  WHERE id = NEW.id AND (SELECT 1 FROM __alkstore_batch WHERE id = s.parent_id);
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
+END;
+
+-- alkstore_reschedule: Changes when the pending job `job_id` of `queue` is due, or its priority. NULL (the default) keeps
+-- a value.
+--
+-- - `delay_s`: seconds from now until the job is due. 0 means now, also during the backoff of a retry. Takes precedence
+--   over `run_at`.
+-- - `run_at`: the Unix timestamp at which the job is due. It cannot be in the future if the job waits for children,
+--   or has a `serial_key` that does not start with `debounce=`.
+-- - `priority`: the new priority.
+--
+-- With `RETURNING`, the statement returns a row if the job is pending, and no row if it is missing, processing, expired
+-- or dead. In that case nothing changes.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_reschedule(queue, job_id, delay_s) VALUES ('emails', 1, 0) RETURNING job_id;
+
+-- Changes: __alkstore_job_2.
+CREATE VIEW IF NOT EXISTS alkstore_reschedule(queue, job_id, delay_s, run_at, priority) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_reschedule_call INSTEAD OF INSERT ON alkstore_reschedule
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_options(delay_s, run_at, priority) VALUES (NEW.delay_s, NEW.run_at, NEW.priority);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue AND claim_expires_at IS NULL
+      AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+  INSERT INTO __alkstore_move_to(id, run_at, now)
+  SELECT NEW.job_id, coalesce(now + CAST(NEW.delay_s AS INTEGER), CAST(NEW.run_at AS INTEGER)), now FROM __alkstore_clock;
+  UPDATE __alkstore_job_2 SET priority = CAST(NEW.priority AS INTEGER) WHERE id = NEW.job_id AND NEW.priority IS NOT NULL;
+END;
+
+-- Moves the pending job `id` to `run_at`, unless that is NULL. A blocked job stays blocked.
+CREATE VIEW IF NOT EXISTS __alkstore_move_to(id, run_at, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_move_to_call INSTEAD OF INSERT ON __alkstore_move_to
+WHEN NEW.run_at IS NOT NULL
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a job with a serial_key cannot be delayed')
+  FROM __alkstore_key WHERE id = NEW.id AND serial_key NOT GLOB 'debounce=*' AND NEW.run_at > NEW.now;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a job that waits for children cannot be delayed')
+  FROM __alkstore_job_2
+  WHERE id = NEW.id AND NEW.run_at > NEW.now AND attempts = released
+    AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL);
+  UPDATE __alkstore_job_2 SET
+    run_at = NEW.run_at,
+    ready = iif(ready = 2, 2, NEW.run_at <= NEW.now),
+    due_at = iif(NEW.run_at > NEW.now, NEW.run_at, 0)
+  WHERE id = NEW.id;
+END;
+
+-- alkstore_replace_job: Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first
+-- claim. To add a job if there is none, use `alkstore_debounce`.
+--
+-- - `payload`: the new JSON text.
+-- - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.
+-- - `max_delay_s`: limits `delay_s`, so that the job is due at most this many seconds after it was enqueued. Once that
+--   time has passed, the job keeps its payload and loses its `unique_key`, and no row is returned. Default: no limit.
+--
+-- With `RETURNING`, the statement returns a row if the payload was replaced, and no row if there is no such job.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s)
+--   VALUES ('emails', 'digest-7', '{"to": 7}', 10, 60) RETURNING queue;
+
+-- Changes: __alkstore_job_2 and __alkstore_payload. If the job has reached its maximum delay, only __alkstore_key.
+CREATE VIEW IF NOT EXISTS alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- A job that has reached its maximum delay must be allowed to run, so the caller's next enqueue adds another one.
+-- The third job of a debounce key is exempt: it cannot run yet, and more jobs would pile up behind a slow one.
+CREATE TRIGGER IF NOT EXISTS __alkstore_replace_job_check INSTEAD OF INSERT ON alkstore_replace_job
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', NEW.unique_key);
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
+
+  UPDATE __alkstore_key SET unique_key = NULL
+  WHERE id = (
+    SELECT j.id FROM __alkstore_job_2 j, __alkstore_clock c
+    WHERE j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+      AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= c.now) AND j.created_at + CAST(NEW.max_delay_s AS INTEGER) < c.now
+      AND (j.expires_at IS NOT NULL OR (
+        SELECT 1 FROM __alkstore_key o INDEXED BY __alkstore_key_serial
+        WHERE o.queue = NEW.queue AND o.id < j.id
+          AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
+        LIMIT 1 OFFSET 1) IS NULL));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+      AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+
+  INSERT INTO __alkstore_replace_job(id, payload, delay_s, max_delay_s)
+  VALUES (
+    (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key),
+    -- A REAL is printed exactly: see core/payload.sql.
+    iif(typeof(NEW.payload) = 'real', (
+      SELECT printf(
+        CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+        NEW.payload)
+      FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s)), NEW.payload),
+    CAST(NEW.delay_s AS INTEGER), CAST(NEW.max_delay_s AS INTEGER));
+END;
+
+-- Changes the job `id`. The caller has validated the arguments.
+CREATE VIEW IF NOT EXISTS __alkstore_replace_job(id, payload, delay_s, max_delay_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_replace_job_call INSTEAD OF INSERT ON __alkstore_replace_job
+BEGIN
+  INSERT INTO __alkstore_move_to(id, run_at, now)
+  SELECT j.id, min(c.now + NEW.delay_s, coalesce(j.created_at + NEW.max_delay_s, c.now + NEW.delay_s)), c.now
+  FROM __alkstore_job_2 j, __alkstore_clock c WHERE j.id = NEW.id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+  INSERT INTO __alkstore_payload(id, payload) SELECT NEW.id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;
+  UPDATE __alkstore_job_2 SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
+END;
+
+-- alkstore_debounce: Turns a burst of calls into one job with the last `payload`. If a job of `queue` with `unique_key` is
+-- waiting for its first claim, the call replaces its payload and postpones it. Otherwise it adds a job, which runs after
+-- the key's earlier jobs have ended.
+--
+-- - `delay_s`: seconds from now until the job is due.
+-- - `max_delay_s`: the job is due at most this many seconds after it was enqueued. Default: no limit.
+-- - `priority`, `expires_s`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
+--   options of a new job, as in `alkstore_enqueue`. `expires_s` requires a smaller `max_delay_s`.
+-- - `serial_key`: keeps the jobs in order, and must start with `debounce=`. Default: that prefix and `unique_key`. If
+--   `unique_key` has over 246 bytes, pass the prefix and the key's hexadecimal SHA-256, for which SQLite has no function.
+--
+-- With `RETURNING`, the statement returns a row if it added a job, and no row if the waiting job was updated. Read the
+-- new job's ID from `alkstore_debounced`.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s)
+--   VALUES ('emails', 'digest-7', '{"to": 7}', 10, 60) RETURNING (SELECT job_id FROM alkstore_debounced);
+
+-- Changes: the same tables as alkstore_replace_job and alkstore_enqueue.
+--
+-- The write lock keeps other producers out, so no loop is needed. After a replacement, the enqueue is a duplicate, which only
+-- validates the options.
+CREATE VIEW IF NOT EXISTS alkstore_debounce(
+  queue, unique_key, payload, delay_s, max_delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_debounce_call INSTEAD OF INSERT ON alkstore_debounce
+BEGIN
+  INSERT INTO alkstore_replace_job VALUES (NEW.queue, NEW.unique_key, NEW.payload, coalesce(NEW.delay_s, -1), NEW.max_delay_s);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key must start with debounce=') WHERE NEW.serial_key NOT GLOB 'debounce=*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: a unique_key of over 246 bytes requires the serial_key debounce=<its hexadecimal SHA-256>')
+  WHERE NEW.serial_key IS NULL AND length(CAST(NEW.unique_key AS BLOB)) > 246;
+  INSERT INTO alkstore_enqueue(
+    queue, unique_key, payload, delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, serial_key)
+  VALUES (
+    NEW.queue, NEW.unique_key, NEW.payload, min(NEW.delay_s + 0, coalesce(NEW.max_delay_s, NEW.delay_s) + 0), NEW.priority,
+    NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s,
+    coalesce(NEW.serial_key, 'debounce=' || NEW.unique_key));
+  SELECT CASE
+    WHEN NEW.expires_s - coalesce(NEW.max_delay_s, NEW.expires_s) <= 0 THEN
+      RAISE(ABORT, 'AK003 invalid_option: expires_s requires a smaller max_delay_s')
+    WHEN changes() = 0 THEN RAISE(IGNORE)
+  END;
+END;
+
+-- alkstore_debounced: Returns the job that `alkstore_debounce` has just added. Read it in the `RETURNING` clause of a
+-- statement that makes one call.
+--
+-- - `job_id`: the ID of the new job.
+--
+-- Example:
+--   SELECT job_id FROM alkstore_debounced;
+
+-- The last ID could be that of a notice, because the call may have dead-lettered an expired job.
+CREATE VIEW IF NOT EXISTS alkstore_debounced(job_id) AS
+SELECT id FROM __alkstore_key NOT INDEXED WHERE unique_key IS NOT NULL ORDER BY id DESC LIMIT 1;
+
+-- alkstore_revive: Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all
+-- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
+-- A revived child rejoins its batch, and a revived parent waits for its live children.
+--
+-- With `RETURNING`, the statement returns a row if the job was revived, and no row if the queue has no such dead job.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_revive(queue, job_id)
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE 'TimeoutError%';
+
+-- Changes: moves a row from __alkstore_dead_job to __alkstore_job_2, and updates __alkstore_key, __alkstore_child and __alkstore_batch.
+--
+-- Jobs with the same serial_key run in ID order. If the first live job of the key has a higher ID and has used no attempt, the
+-- first UPDATE blocks it and the revived job runs in its place. Otherwise (changes() = 0), the revived job is blocked if the
+-- key has any live job.
+--
+-- Attempt numbers identify claims and must not restart. The job gets its attempts back by counting all earlier ones as
+-- released.
+CREATE VIEW IF NOT EXISTS alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = (
+      SELECT min(id) FROM __alkstore_key INDEXED BY __alkstore_key_serial
+      WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id))
+    AND id > NEW.job_id AND ready < 2 AND attempts = released;
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, created_at, run_at, retry_error, ready, due_at)
+  SELECT
+    id, queue, payload, priority, attempts, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, created_at, (SELECT now FROM __alkstore_clock), last_error,
+    iif(changes() = 0 AND EXISTS (
+      SELECT 1 FROM __alkstore_key INDEXED BY __alkstore_key_serial
+      WHERE queue = NEW.queue AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.job_id)), 2, 1),
+    0
+  FROM __alkstore_dead_job
+  WHERE id = NEW.job_id;
+  DELETE FROM __alkstore_dead_job WHERE id = NEW.job_id;
+  UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
+  UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.job_id;
+  UPDATE __alkstore_job_2 SET ready = 2
+  WHERE id = NEW.job_id
+    AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
+END;
+
+-- alkstore_discard: Deletes the dead job `job_id` of `queue`.
+--
+-- With `RETURNING`, the statement returns a row if the job was deleted, and no row if the queue has no such dead job.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_discard(queue, job_id)
+--   SELECT queue, job_id FROM alkstore_dead_jobs WHERE last_error LIKE 'TimeoutError%';
+
+-- Changes: deletes from __alkstore_dead_job, __alkstore_payload and __alkstore_key.
+CREATE VIEW IF NOT EXISTS alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_discard_check INSTEAD OF INSERT ON alkstore_discard
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
+  INSERT INTO __alkstore_discard(id) VALUES (NEW.job_id);
+END;
+
+-- Deletes one dead job. A sweep also calls this for jobs that are past their retention period.
+CREATE VIEW IF NOT EXISTS __alkstore_discard(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_discard_call INSTEAD OF INSERT ON __alkstore_discard
+BEGIN
+  DELETE FROM __alkstore_dead_job WHERE id = NEW.id;
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+  DELETE FROM __alkstore_key WHERE id = NEW.id;
+END;
+
+-- alkstore_sweep_expired: Moves the pending and processing jobs of `queue` that are past their `expires_at` to the
+-- dead-letter queue, with the `last_error` `expired`. Also deletes dead jobs that are older than their
+-- `dead_letter_retention_s`, and history records that are older than their `keep_s`. The sweep also covers the queue's
+-- tenants. Read the counts from `alkstore_swept`.
+--
+-- - `outbox`: the name of an outbox, given instead of `queue`.
+-- - `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs and history records, so
+--   repeat it until both counts are below `n`. Default: no limit.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_sweep_expired(queue) VALUES ('emails') RETURNING (SELECT expired FROM alkstore_swept);
+
+-- Changes: __alkstore_job_2, __alkstore_dead_job, __alkstore_key, __alkstore_payload, __alkstore_attempt, __alkstore_ended_batch,
+-- __alkstore_status, __alkstore_sweep_mark and __alkstore_swept. It also deletes the inherited limits of idle tenants (tenants.sql).
+
+-- Result table: the counts of the most recent sweep, in at most one row.
+CREATE TABLE IF NOT EXISTS __alkstore_swept (
+  id      INTEGER PRIMARY KEY CHECK (id = 1),
+  expired INTEGER NOT NULL,
+  pruned  INTEGER NOT NULL
+);
+
+-- For each queue whose sweep is unfinished, the tenant at which the next batch resumes. Deleting a row only costs time.
+CREATE TABLE IF NOT EXISTS __alkstore_sweep_mark (
+  queue  TEXT PRIMARY KEY,
+  tenant TEXT NOT NULL
+) WITHOUT ROWID;
+
+-- alkstore_swept: Shows the result of the most recent sweep in this database. Read it in the same transaction as the
+-- sweep.
+--
+-- - `expired`: the number of jobs moved to the dead-letter queue.
+-- - `pruned`: the number of dead jobs and history records deleted. A child's result is kept longer if its parent can
+--   still run, but its records are counted each time.
+--
+-- Example:
+--   SELECT expired, pruned FROM alkstore_swept;
+
+-- An empty table counts as zero, because a schema-only dump or a test framework's cleanup leaves no row.
+CREATE VIEW IF NOT EXISTS alkstore_swept(expired, pruned) AS
+SELECT coalesce(max(expired), 0), coalesce(max(pruned), 0) FROM __alkstore_swept;
+
+CREATE VIEW IF NOT EXISTS alkstore_sweep_expired(queue, outbox, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_sweep_expired
+BEGIN
+  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_sweep_expired(queue, mark, n, now)
+  SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue),
+    coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) || '/tenant=' || coalesce(
+      (SELECT tenant FROM __alkstore_sweep_mark WHERE queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue)), ''),
+    coalesce(CAST(NEW.n AS INTEGER), 9223372036854775807), now
+  FROM __alkstore_clock;
+END;
+
+-- Sweeps a queue and then its tenants, starting at the tenant's queue `mark`. The caller has validated the arguments and read the clock.
+--
+-- A batch ends as soon as either count reaches n. The next batch resumes at the same tenant, so that it does not pass the earlier
+-- ones again. It wraps around after the last tenant: a batch that stays below n has seen them all, wherever it started.
+--
+-- Each step of `walk` adds the due rows of one queue to the totals, and seeks the next name in the five indexes. The tenants' names
+-- sort from `<queue>/tenant=` to below `<queue>/tenant>`, and a tenant has no tenants. `upcoming` is NULL when the walk is back at
+-- the mark. The queries list the values of `ready` because that column precedes expires_at in the index.
+CREATE VIEW IF NOT EXISTS __alkstore_sweep_expired(queue, mark, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
+BEGIN
+  INSERT INTO __alkstore_sweep_step(queue, expired, pruned, now, is_last, base, n, total_expired, total_pruned)
+  SELECT name, expired - expired_before, pruned - pruned_before, NEW.now, is_last, NEW.queue, NEW.n, expired, pruned
+  FROM (
+    WITH RECURSIVE walk(name, expired_before, pruned_before, expired, pruned, upcoming) AS (
+      SELECT NULL, 0, 0, 0, 0, NEW.queue
+      UNION ALL
+      SELECT w.upcoming, w.expired, w.pruned,
+        min(NEW.n, w.expired + (SELECT count(*) FROM (
+          SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+          WHERE queue = w.upcoming AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now LIMIT NEW.n))),
+        min(NEW.n, w.pruned + (SELECT count(*) FROM (
+          SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          UNION ALL
+          SELECT 1 FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE queue = w.upcoming AND prune_at < NEW.now
+          LIMIT NEW.n))),
+        CASE
+          WHEN w.name IS NULL THEN iif(instr(NEW.queue, '/tenant='), NULL, NEW.mark)
+          ELSE nullif(coalesce(nullif(min(
+            iif(w.upcoming < NEW.mark, NEW.mark, NEW.queue || '/tenant>'),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+              WHERE expires_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((
+              SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune
+              WHERE prune_at IS NOT NULL AND queue > w.upcoming), x''),
+            coalesce((SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue > w.upcoming), x''),
+            coalesce((SELECT min(queue) FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue > w.upcoming), x'')
+          ), NEW.queue || '/tenant>'), NEW.queue || '/tenant='), NEW.mark)
+        END
+      FROM walk w WHERE w.upcoming IS NOT NULL AND max(w.expired, w.pruned) < NEW.n)
+    SELECT *, upcoming IS NULL OR max(expired, pruned) = NEW.n AS is_last FROM walk)
+  WHERE is_last OR expired > expired_before OR pruned > pruned_before
+  ORDER BY is_last, name;
+
+  INSERT INTO __alkstore_prune_inherited_limits(queue, n, now)
+  SELECT NEW.queue, max(NEW.n, 500), NEW.now FROM alkstore_swept WHERE max(expired, pruned) < NEW.n;
+END;
+
+-- Dead-letters `expired` jobs of one queue, and deletes `pruned` of its rows. The other columns are for the last step of a batch.
+-- `pruned` goes to the dead jobs first, then to the attempts, the batches and the status records. It includes the records that are
+-- only extended (child_results.sql), because a lower count would tell the caller that the sweep has finished.
+CREATE VIEW IF NOT EXISTS __alkstore_sweep_step(queue, expired, pruned, now, is_last, base, n, total_expired, total_pruned) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
+WHEN NEW.expired + NEW.pruned > 0
+BEGIN
+  INSERT INTO __alkstore_forget_status(id, until)
+  SELECT id, (SELECT until FROM __alkstore_awaited WHERE id = r.id)
+  FROM __alkstore_status r INDEXED BY __alkstore_status_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      LIMIT NEW.pruned));
+
+  INSERT INTO __alkstore_forget_batch(id)
+  SELECT id
+  FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now
+      UNION ALL
+      SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
+
+  INSERT INTO __alkstore_forget_attempt(id, until)
+  SELECT rowid, (SELECT until FROM __alkstore_awaited WHERE id = job_id AND outcome = 'done')
+  FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  ORDER BY prune_at
+  LIMIT NEW.pruned - (
+    SELECT count(*) FROM (
+      SELECT 1 FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
+
+  INSERT INTO __alkstore_discard(id)
+  SELECT id
+  FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_prune
+  WHERE queue = NEW.queue AND prune_at < NEW.now
+  LIMIT NEW.pruned;
+
+  INSERT INTO __alkstore_bury(id, last_error, died_at)
+  SELECT id, 'expired', NEW.now
+  FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+  WHERE queue = NEW.queue AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
+  LIMIT NEW.expired;
+END;
+
+-- Stores the result and the mark. The counts are stored only if they differ, so that repeated idle sweeps write nothing.
+CREATE TRIGGER IF NOT EXISTS __alkstore_sweep_step_last INSTEAD OF INSERT ON __alkstore_sweep_step
+WHEN NEW.is_last
+BEGIN
+  INSERT INTO __alkstore_swept(id, expired, pruned)
+  SELECT 1, NEW.total_expired, NEW.total_pruned
+  WHERE (NEW.total_expired, NEW.total_pruned) <> (SELECT expired, pruned FROM alkstore_swept)
+  ON CONFLICT (id) DO UPDATE SET expired = excluded.expired, pruned = excluded.pruned;
+
+  DELETE FROM __alkstore_sweep_mark WHERE queue = NEW.base AND NEW.queue <> NEW.base;
+  INSERT INTO __alkstore_sweep_mark(queue, tenant)
+  SELECT NEW.base, substr(NEW.queue, length(NEW.base || '/tenant=') + 1)
+  WHERE NEW.queue <> NEW.base AND max(NEW.total_expired, NEW.total_pruned) = NEW.n;
+END;
+
+-- alkstore_end_claims: Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The
+-- attempts count toward `max_attempts`. If the worker is still alive, its jobs may run twice at the same time.
+--
+-- - `queue`: the queue name. The call includes the queue's tenants.
+-- - `worker_id`: the ID under which the worker claimed the jobs.
+-- - `job_id`, `attempt`: end only the claims with these values, for example if several processes share the worker ID.
+--
+-- With `RETURNING`, the statement returns a row if it ended any claim, and no row otherwise.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_end_claims(queue, worker_id) VALUES ('emails', 'worker-1') RETURNING queue;
+
+-- Changes: __alkstore_job_2. The next claim handles the jobs like any others whose lease has expired (promote.sql).
+--
+-- One range of the due index holds the claimed and delayed jobs of the queue and all its tenants. It also holds those of a queue
+-- such as `<queue>-2`, so the name is checked again.
+--
+-- The upsert never inserts. An UPDATE cannot fix its join order, and would scan all jobs if ANALYZE ran while the table was small.
+CREATE VIEW IF NOT EXISTS alkstore_end_claims(queue, worker_id, job_id, attempt) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_claims_call INSTEAD OF INSERT ON alkstore_end_claims
+BEGIN
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_job_2 SELECT j.* FROM (
+    SELECT NEW.job_id AS id UNION ALL
+    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+  CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
+  WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
+    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+  ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
+  SELECT RAISE(IGNORE) WHERE changes() = 0;
+END;
+
+-- alkstore_next_due: Shows, for each `queue`, the earliest time (`next_due`) at which a claim would find a job. A worker
+-- can use it to decide how long to sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next
+-- delayed job is due or the next lease expires. If the queue has a limit, the time is no earlier than when the limit
+-- next allows a claim.
+--
+-- The value is NULL, or there is no row, if the queue is paused or none of its jobs will become ready as time passes.
+--
+-- Example:
+--   SELECT next_due FROM alkstore_next_due WHERE queue = 'emails';
+CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
+SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
+FROM __alkstore_queues q
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = q.queue);
+
+-- The queues that have a job that is not blocked. The recursive CTE seeks from one name to the next in the indexes, because DISTINCT
+-- would read every job. The empty blob sorts after all text, and marks the end of an index.
+CREATE VIEW IF NOT EXISTS __alkstore_queues(queue) AS
+WITH RECURSIVE each(queue) AS (
+  SELECT ''
+  UNION ALL
+  SELECT min(
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 1 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.ready = 0 AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''),
+    coalesce((SELECT j.queue FROM __alkstore_job_2 j WHERE j.expires_at IS NOT NULL AND j.queue > e.queue ORDER BY j.queue LIMIT 1), x''))
+  FROM each e WHERE e.queue < x'')
+SELECT e.queue FROM each e WHERE e.queue NOT IN ('', x'');
+
+-- Computes next_due for given queues, without listing all others. A query must have the condition `queues = ` followed by a
+-- JSON array of names, which SQLite passes to json_each as its argument. The Python package reads this view.
+--
+-- The result is the earliest of three candidates, by the value of `ready` (see tables.sql):
+--    1  The first claimable job. Any one is enough, because its time has already come. The lowest due_at matters only if the
+--       clock has moved backward and none is claimable.
+--    0  The first delay or lease that ends before its job expires.
+--   -1  A job that was set aside as expired, but is valid again because the clock has moved backward.
+--
+-- The second argument of max() is the time from which the limits allow a claim: the rate's next tick, and the lapse that brings
+-- the valid claims below the concurrency. Without limits it is a time before year 1, because NULL would make the result NULL.
+CREATE VIEW IF NOT EXISTS __alkstore_next_due_of(queues, queue, next_due) AS
+SELECT e.json, e.value, max((
+  SELECT min(due_at) FROM (
+    SELECT coalesce(
+      (SELECT min(j.run_at, (SELECT now FROM __alkstore_clock)) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
+       ORDER BY j.priority DESC, j.run_at, j.id LIMIT 1),
+      (SELECT min(j.due_at) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = 1 AND j.due_at > (SELECT now FROM __alkstore_clock)
+         AND (j.expires_at IS NULL OR j.expires_at >= j.due_at))) AS due_at
+    UNION ALL
+    SELECT CASE WHEN instr(e.value, '/tenant=')  -- a claim has to set many expired jobs aside (tenants.sql)
+      AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
+    UNION ALL
+    SELECT
+      (SELECT j.due_at FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = 0
+         AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
+       ORDER BY j.due_at LIMIT 1)
+    UNION ALL
+    SELECT
+      (SELECT min(max(j.due_at, (SELECT now FROM __alkstore_clock))) FROM __alkstore_job_2 j
+       WHERE j.queue = e.value AND j.ready = -1 AND j.expires_at >= (SELECT now FROM __alkstore_clock)
+         AND j.expires_at >= j.due_at))),
+  coalesce((
+    SELECT max(max(coalesce(l.next_tick / l.rate, -99999999999), coalesce(iif(json_array_length(l.held) >= l.concurrency, (
+      SELECT deadline + 1 FROM (
+        SELECT deadline, row_number() OVER (ORDER BY deadline DESC) AS position FROM (
+          SELECT (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) AS deadline FROM json_each(l.held) h))
+      WHERE position = l.concurrency), NULL), -99999999999)))
+    FROM __alkstore_current_limits l
+    WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND l.queue IN (e.value,
+      iif(substr(e.value, instr(e.value, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+        '__alkstore_shared_' || substr(e.value, 1, instr(e.value || '/tenant=', '/tenant=') - 1)))), -99999999999))
+FROM json_each e
+WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
+
+-- alkstore_claim_job: Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order.
+-- The lease is the same as that of `alkstore_claim`, and the queue's pause and limits apply.
+--
+-- Read the job as after `alkstore_claim`. The result is empty if the job is missing, is not ready, waits for other jobs
+-- or has no attempts left.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_claim_job(queue, job_id, worker_id) VALUES ('emails', 1, 'worker-1')
+--   RETURNING (SELECT jobs FROM alkstore_claimed_json);
+
+-- Changes: the same tables as alkstore_claim, but no job is promoted or dead-lettered.
+--
+-- Without __alkstore_promote, `ready` may be stale, so the query checks the job's times, and whether its batch is being cancelled.
+-- As in admit.sql, the shared limit applies before a tenant inherits limits.
+CREATE VIEW IF NOT EXISTS alkstore_claim_job(queue, job_id, worker_id) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_job_check INSTEAD OF INSERT ON alkstore_claim_job
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  INSERT INTO __alkstore_claim_job
+  SELECT id, queue, NEW.worker_id, now
+  FROM __alkstore_job_2 j NOT INDEXED,
+    (SELECT now, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1) AS base FROM __alkstore_clock)
+  WHERE id = NEW.job_id AND queue = NEW.queue AND ready < 2 AND due_at <= now AND coalesce(expires_at, now) >= now
+    AND attempts - released < max_attempts AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = j.id) IS NULL
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue IN (j.queue, base))
+    AND (queue = base || '/tenant=__alkstore_notices'
+      OR NOT EXISTS (SELECT 1 FROM __alkstore_allowance WHERE queue = '__alkstore_shared_' || base AND jobs < 1));
+END;
+
+-- Leases the ready job `id` if its queue's own limits allow it.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_job(id, queue, worker_id, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_job_call INSTEAD OF INSERT ON __alkstore_claim_job
+BEGIN
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, 1);
+  SELECT RAISE(IGNORE) FROM __alkstore_allowance WHERE queue = NEW.queue AND jobs < 1;
+  INSERT INTO __alkstore_take(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+END;
+
+-- alkstore_active_tenants: Lists the tenants' queues in which a claim would find a job if they had no limit. A tenant's
+-- queue is named `<queue>/tenant=<tenant>`. A worker reads this about once a second, and claims from the queues in turn.
+-- Paused queues are left out. A tenant with more than 100 expired jobs may be listed until a claim or a sweep finds them.
+--
+-- - `queue`: the base queue.
+-- - `tenant_queue`: the name of the tenant's queue.
+--
+-- Example:
+--   SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'emails' ORDER BY tenant_queue;
+
+-- Each tenant of a queue has a queue of its own. Claims need no algorithm for fairness, because a worker lets its queues take turns.
+--
+-- A tenant's queue inherits the pause (pause.sql) and the settings (settings.sql) of its base queue, and the limits that were set
+-- for the prefix `<queue>/tenant=` (admit.sql). A sweep of the base queue covers it (sweep_expired.sql).
+--
+-- SQLite has no functions to share, so `substr(queue, 1, instr(queue, '/tenant=') - 1)` stands for the base queue in several files.
+-- For a queue that is not a tenant's, it is the empty text, which is no queue's name.
+CREATE VIEW IF NOT EXISTS alkstore_active_tenants(queue, tenant_queue) AS
+SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
+WHERE instr(q.queue, '/tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
+
+-- Says whether a claim would find a job if the queue had no limit. next_due.sql explains the column `queues`, and the three probes
+-- correspond to its candidates.
+--
+-- Only a claim can take expired jobs out of the first two indexes (promote.sql). More than 100 of them therefore count as a tenant's
+-- backlog, here and in next_due. Otherwise no worker would claim, and every listing would read them all.
+CREATE VIEW IF NOT EXISTS __alkstore_backlog_of(queues, has_backlog) AS
+SELECT e.json,
+  NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = e.value)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1))
+  AND (
+    (
+      SELECT CASE
+        WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+        END
+      FROM __alkstore_job_2 head
+      WHERE head.queue = e.value AND head.ready = 1 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
+    OR (
+      SELECT CASE
+        WHEN head.expires_at IS NULL OR head.expires_at >= (SELECT now FROM __alkstore_clock) THEN 1
+        WHEN instr(e.value, '/tenant=') AND (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock) LIMIT 1 OFFSET 100) THEN 1
+        ELSE EXISTS (
+          SELECT 1 FROM __alkstore_job_2 j
+          WHERE j.queue = e.value AND j.ready = 0 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+            AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock)))
+        END
+      FROM __alkstore_job_2 head
+      WHERE head.queue = e.value AND head.ready = 0 AND head.due_at <= (SELECT now FROM __alkstore_clock)) IS 1
+    OR EXISTS (
+      SELECT 1 FROM __alkstore_job_2 j
+      WHERE j.queue = e.value AND j.ready = -1 AND j.due_at <= (SELECT now FROM __alkstore_clock)
+        AND j.expires_at >= (SELECT now FROM __alkstore_clock)))
+FROM json_each e;
+
+-- Deletes the inherited limits of the queue's tenants that a claim could create again without loss, because they hold no claim and
+-- delay no job. It deletes at most `n`.
+-- A tenant with more than 100 delayed jobs keeps a concurrency limit, because the claim that copies one reads them all.
+CREATE VIEW IF NOT EXISTS __alkstore_prune_inherited_limits(queue, n, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_inherited_limits_call INSTEAD OF INSERT ON __alkstore_prune_inherited_limits
+WHEN NOT instr(NEW.queue, '/tenant=')
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue)
+  SELECT l.queue FROM __alkstore_inherited_limit i CROSS JOIN __alkstore_queue_limit l ON l.queue = i.queue
+  WHERE i.queue > NEW.queue || '/tenant=' AND i.queue < NEW.queue || '/tenant>' AND (l.rate IS NULL OR l.next_tick <= NEW.now * l.rate)
+    AND NOT EXISTS (SELECT 1 FROM json_each(l.held) h WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) IS NOT NULL)
+    AND (l.concurrency IS NULL OR (
+      SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = l.queue AND ready = 0 LIMIT 1 OFFSET 100) IS NULL)
+  LIMIT NEW.n;
+END;
+
+
+-- Named locks and schedules
+-- Named locks with a time to live. A row whose expires_at has passed is treated as if it did not exist.
+CREATE TABLE IF NOT EXISTS __alkstore_lock (
+  name        TEXT PRIMARY KEY,
+  owner       TEXT NOT NULL,
+  acquired_at INTEGER NOT NULL,
+  expires_at  INTEGER NOT NULL
+) WITHOUT ROWID;
+
+CREATE INDEX IF NOT EXISTS __alkstore_lock_expires ON __alkstore_lock (expires_at);
+
+-- Deletes expired locks whenever a lock is acquired or renewed, at most 100 at a time so that the call stays short. The
+-- scheduler's row is kept, because alkstore_doctor reports the last leader.
+CREATE VIEW IF NOT EXISTS __alkstore_prune_locks(now) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_locks_call INSTEAD OF INSERT ON __alkstore_prune_locks
+BEGIN
+  DELETE FROM __alkstore_lock WHERE name IN (
+    SELECT name FROM __alkstore_lock WHERE expires_at < NEW.now AND name <> '__alkstore_scheduler' ORDER BY expires_at LIMIT 100);
+END;
+
+-- alkstore_acquire_lock: Acquires the lock `name` for `owner` for `ttl_s` seconds. If `owner` already holds the lock, it
+-- is renewed.
+--
+-- With `RETURNING`, the statement returns a row if `owner` now holds the lock, and no row if another owner holds it.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('nightly', 'host-1', 60) RETURNING name;
+
+-- Changes: __alkstore_lock. The call also deletes some expired locks (see tables.sql).
+CREATE VIEW IF NOT EXISTS alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_acquire_lock_check INSTEAD OF INSERT ON alkstore_acquire_lock
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE EXISTS (
+    SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner <> NEW.owner);
+  INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES (NEW.name, NEW.owner, NEW.ttl_s);
+END;
+
+-- Acquires or renews a lock. The caller must have checked that no other owner holds it. The name is not validated, so that
+-- alkstore_lead_schedules can pass its reserved name.
+CREATE VIEW IF NOT EXISTS __alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_acquire_lock_call INSTEAD OF INSERT ON __alkstore_acquire_lock
+BEGIN
+  DELETE FROM __alkstore_lock WHERE name = NEW.name AND expires_at < (SELECT now FROM __alkstore_clock);
+  UPDATE __alkstore_lock SET expires_at = (SELECT now FROM __alkstore_clock) + NEW.ttl_s WHERE name = NEW.name;
+  INSERT INTO __alkstore_lock(name, owner, acquired_at, expires_at)
+  SELECT NEW.name, NEW.owner, now, now + NEW.ttl_s FROM __alkstore_clock
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_lock WHERE name = NEW.name);
+  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
+END;
+
+-- alkstore_renew_lock: Sets the lock `name`, held by `owner`, to expire `ttl_s` seconds from now. An expired lock cannot
+-- be renewed, because another owner may have held it in the meantime.
+--
+-- With `RETURNING`, the statement returns a row if the lock was renewed, and no row if `owner` does not hold it or it
+-- has expired.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_renew_lock(name, owner, ttl_s) VALUES ('nightly', 'host-1', 60) RETURNING name;
+
+-- Changes: __alkstore_lock. The call also deletes some expired locks (see tables.sql).
+CREATE VIEW IF NOT EXISTS alkstore_renew_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_renew_lock_call INSTEAD OF INSERT ON alkstore_renew_lock
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
+  UPDATE __alkstore_lock SET expires_at = (SELECT now FROM __alkstore_clock) + NEW.ttl_s WHERE name = NEW.name;
+  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
+END;
+
+-- alkstore_release_lock: Releases the lock `name`, held by `owner`.
+--
+-- With `RETURNING`, the statement returns a row if the lock was released, and no row if `owner` does not hold it or it
+-- has expired.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_release_lock(name, owner) VALUES ('nightly', 'host-1') RETURNING name;
+
+-- Changes: deletes from __alkstore_lock.
+CREATE VIEW IF NOT EXISTS alkstore_release_lock(name, owner) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_release_lock_call INSTEAD OF INSERT ON alkstore_release_lock
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
+  DELETE FROM __alkstore_lock WHERE name = NEW.name;
+END;
+
+-- Schedules: the job to enqueue, and the time of the next run. interval_s is `spec` converted to seconds. The scheduled time of
+-- a run is called a boundary.
+--
+-- A calendar schedule has an interval_s of 0, and its run times in __alkstore_planned_run. Its next_run_at is the earliest of them,
+-- or 253370764800 (the start of the year 9999) if there is none, because clients rely on that column not being NULL.
+CREATE TABLE IF NOT EXISTS __alkstore_schedule_2 (
+  name         TEXT PRIMARY KEY,
+  spec         TEXT NOT NULL,
+  interval_s   INTEGER NOT NULL,
+  queue        TEXT NOT NULL,
+  payload      TEXT NOT NULL,
+  priority     INTEGER NOT NULL,
+  max_attempts INTEGER NOT NULL,
+  expires_s    INTEGER,
+  next_run_at  INTEGER NOT NULL,
+  last_error   TEXT,
+  created_at   INTEGER NOT NULL,
+  unique_key   TEXT,
+  serial_key   TEXT
+) WITHOUT ROWID;
+
+CREATE INDEX IF NOT EXISTS __alkstore_schedule_2_due ON __alkstore_schedule_2 (next_run_at, name);
+
+-- What alkstore_set_schedule stores in addition. A schedule that was last written by alkstore_schedule has no row or, if it
+-- once was a calendar, a row with only fired_until. That keeps a run from firing again if the schedule becomes a calendar once more.
+CREATE TABLE IF NOT EXISTS __alkstore_schedule_detail (
+  name                    TEXT PRIMARY KEY,
+  catch_up                TEXT, -- NULL after alkstore_schedule
+  job_payload             TEXT,
+  visibility_timeout_s    INTEGER,
+  backoff_base_s          INTEGER,
+  dead_letter_retention_s INTEGER,
+  fired_until             INTEGER, -- a calendar accepts only later run times
+  job_ids                 TEXT NOT NULL -- JSON: its jobs that were live at the last firing, unless catch_up is all
+) WITHOUT ROWID;
+
+CREATE TABLE IF NOT EXISTS __alkstore_planned_run (
+  name    TEXT NOT NULL,
+  run_at  INTEGER NOT NULL,
+  payload TEXT, -- NULL for the payload of the schedule
+  PRIMARY KEY (name, run_at)
+) WITHOUT ROWID;
+
+-- What replacing a schedule keeps: its pause, and the record of its runs. The row is created when it is first needed.
+-- A lost table, or the Django flush of a release before 0.13.0, can leave a row without a schedule. A new schedule deletes it.
+CREATE TABLE IF NOT EXISTS __alkstore_schedule_state (
+  name             TEXT PRIMARY KEY,
+  paused_at        INTEGER,
+  advanced_at      INTEGER,  -- the clock at the last firing, or when an interval last got a new next_run_at
+  last_run_at      INTEGER,
+  last_job_id      INTEGER,
+  skipped_runs     INTEGER NOT NULL DEFAULT 0,
+  last_skipped_at  INTEGER,
+  last_skip_reason TEXT,
+  lost_run_at      INTEGER,  -- for doctor: the last run that was skipped as expired or over limit
+  lost_at          INTEGER  -- when that happened
+) WITHOUT ROWID;
+
+-- The latest time that each schedule has taken for the present. If it is in the future, the clock has been set back.
+CREATE VIEW IF NOT EXISTS __alkstore_schedule_clocks(name, reached) AS
+SELECT s.name, max(coalesce(t.advanced_at, s.created_at), coalesce(d.fired_until, -1 << 62))
+FROM __alkstore_schedule_2 s
+LEFT JOIN __alkstore_schedule_state t ON t.name = s.name LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name;
+
+-- alkstore_schedule: Creates or replaces the schedule of a periodic job. Jobs are enqueued only when a scheduler calls
+-- `alkstore_fire_schedules`.
+--
+-- - `name`: the schedule name.
+-- - `spec`: the interval, as `@every` followed by one whole number and one unit (`s`, `m`, `h` or `d`), such as
+--   `@every 90m`. Cron expressions are not supported; for calendars, see `alkstore_set_schedule`.
+-- - `start_at`: a Unix timestamp in seconds. Runs are at this time and at every interval after it, skipping times that
+--   have passed. By default, the first run is one interval from now.
+-- - `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: used for each job, with the
+--   same units and defaults as in `alkstore_enqueue`.
+--
+-- Replacing a schedule replaces its queue, payload and options. The next run stays the same unless `spec` changes or
+-- `start_at` moves the run times.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+--
+-- Example:
+--   INSERT INTO alkstore_schedule(name, spec, queue, payload, start_at)
+--   VALUES ('digest', '@every 1d', 'emails', '{}', unixepoch('2030-01-01 03:00'))
+--   RETURNING (SELECT next_run_at FROM alkstore_schedules s WHERE s.name = alkstore_schedule.name);
+
+-- Changes: __alkstore_schedule_2 and __alkstore_schedule_state.
+--   It clears the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
+CREATE VIEW IF NOT EXISTS alkstore_schedule(
+  name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
+  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  VALUES (
+    NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
+    NEW.serial_key);
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name AND fired_until IS NULL;
+  UPDATE __alkstore_schedule_detail SET
+    catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
+  WHERE name = NEW.name AND catch_up IS NOT NULL;
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+-- Prepares to replace a schedule. A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts
+-- again from now. An interval loses its spec, so that __alkstore_schedule_set does not keep its next_run_at.
+CREATE VIEW IF NOT EXISTS __alkstore_rewind(name, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rewind_call INSTEAD OF INSERT ON __alkstore_rewind
+WHEN (SELECT reached FROM __alkstore_schedule_clocks WHERE name = NEW.name) > NEW.now + 10800
+BEGIN
+  UPDATE __alkstore_schedule_2 SET spec = '' WHERE name = NEW.name AND interval_s > 0;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.now WHERE name = NEW.name AND fired_until > NEW.now;
+  UPDATE __alkstore_schedule_state SET last_skipped_at = NULL, last_skip_reason = NULL, lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND last_skipped_at > NEW.now;
+  INSERT INTO __alkstore_schedule_state(name, advanced_at) VALUES (NEW.name, NEW.now)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
+END;
+
+-- Raises AK004 unless `spec` is an interval.
+CREATE VIEW IF NOT EXISTS __alkstore_check_interval(spec) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_interval_call INSTEAD OF INSERT ON __alkstore_check_interval
+BEGIN
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at. For other calendars, pass run_times to alkstore_set_schedule')
+  WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
+    OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
+    OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be an interval of at most 2147483647 seconds')
+  WHERE CAST(substr(NEW.spec, 8) AS INTEGER)
+    > 2147483647 / CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END;
+END;
+
+-- Writes the row of __alkstore_schedule_2 for alkstore_schedule and alkstore_set_schedule, which have validated the names and the
+-- spec. For a calendar, the caller then sets next_run_at.
+CREATE VIEW IF NOT EXISTS __alkstore_save_schedule(
+  name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_schedule_call INSTEAD OF INSERT ON __alkstore_save_schedule
+BEGIN
+  INSERT INTO __alkstore_schedule_set(
+    name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now)
+  SELECT
+    NEW.name, NEW.spec,
+    (NEW.spec GLOB '@every*') * CAST(substr(NEW.spec, 8) AS INTEGER)
+      * CASE substr(NEW.spec, -1) WHEN 's' THEN 1 WHEN 'm' THEN 60 WHEN 'h' THEN 3600 ELSE 86400 END,
+    NEW.queue, NEW.payload, coalesce(NEW.priority, 0), coalesce(NEW.max_attempts, 3), NEW.expires_s, NEW.start_at,
+    NEW.unique_key, NEW.serial_key, now
+  FROM __alkstore_clock;
+END;
+
+-- Validates the remaining arguments, and inserts or updates the schedule. The caller has parsed the spec, applied the defaults
+-- and read the clock.
+--
+-- An existing schedule keeps its next_run_at if the spec is unchanged and start_at, if given, is a whole number of intervals
+-- away from it. Otherwise, an application that registers its schedules at every startup could postpone them forever. If nothing
+-- differs, the row is not written.
+--
+-- A calendar that becomes an interval keeps an earlier next_run_at. A worker of a release before 0.10.0 turns a daily calendar into
+-- '@every 1d', and must not skip its next run.
+CREATE VIEW IF NOT EXISTS __alkstore_schedule_set(
+  name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
+BEGIN
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
+  INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
+  VALUES (NEW.priority, NEW.expires_s, NEW.max_attempts);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: start_at must be a Unix timestamp in seconds, in the years 1 to 9999')
+  WHERE NEW.start_at IS NOT NULL AND (
+    CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
+    OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
+  DELETE FROM __alkstore_schedule_state WHERE name = NEW.name AND NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  INSERT INTO __alkstore_schedule_state(name, advanced_at)
+  SELECT name, NEW.now FROM __alkstore_schedule_2
+  WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
+  INSERT INTO __alkstore_schedule_2(
+    name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, created_at, unique_key, serial_key, next_run_at)
+  VALUES (
+    NEW.name, NEW.spec, NEW.interval_s, NEW.queue,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.now, NEW.unique_key, NEW.serial_key,
+    iif(
+      NEW.start_at - NEW.now >= 0, NEW.start_at,
+      NEW.now + NEW.interval_s - coalesce((NEW.now - NEW.start_at) % NEW.interval_s, 0)))
+  ON CONFLICT (name) DO UPDATE SET
+    spec = excluded.spec,
+    interval_s = excluded.interval_s,
+    queue = excluded.queue,
+    payload = excluded.payload,
+    priority = excluded.priority,
+    max_attempts = excluded.max_attempts,
+    expires_s = excluded.expires_s,
+    unique_key = excluded.unique_key,
+    serial_key = excluded.serial_key,
+    next_run_at = CASE
+      WHEN spec = excluded.spec AND coalesce((next_run_at - NEW.start_at) % interval_s, 0) = 0 THEN next_run_at
+      WHEN interval_s = 0 AND NEW.start_at IS NULL THEN min(next_run_at, excluded.next_run_at)
+      ELSE excluded.next_run_at
+    END
+  WHERE (next_run_at - NEW.start_at) % interval_s <> 0
+    OR (spec, queue, payload, priority, max_attempts, expires_s, unique_key, serial_key) IS NOT (
+      excluded.spec, excluded.queue, excluded.payload, excluded.priority, excluded.max_attempts, excluded.expires_s,
+      excluded.unique_key, excluded.serial_key);
+END;
+
+-- alkstore_extend_calendar: Adds runs to the end of the calendar schedule `name`. Times that are not later than its last
+-- planned or fired run are ignored, so that several clients can make the same call.
+--
+-- - `spec`: the description that the times were computed from. It must equal the schedule's.
+-- - `run_times`, `payloads`: as in `alkstore_set_schedule`.
+--
+-- With `RETURNING`, the statement returns no row, and changes nothing, if there is no calendar with this name and spec.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+--
+-- Example:
+--   INSERT INTO alkstore_extend_calendar(name, spec, run_times)
+--   VALUES ('invoices', 'monthly', json_array(unixepoch('2030-03-01 06:00'), unixepoch('2030-04-01 06:00'))) RETURNING name;
+
+-- Changes: __alkstore_planned_run and __alkstore_schedule_2.
+CREATE VIEW IF NOT EXISTS alkstore_extend_calendar(name, spec, run_times, payloads) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
+  INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
+  SELECT name, NEW.run_times, NEW.payloads, planned_until FROM alkstore_schedule_details WHERE name = NEW.name;
+END;
+
+-- Validates the description of a calendar and its runs. The times are accepted in any type, as options are (core/options.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_check_calendar(spec, run_times, payloads) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_calendar_call INSTEAD OF INSERT ON __alkstore_check_calendar
+BEGIN
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: the spec of a calendar must be text of 1 to 1000 bytes that does not start with @every')
+  WHERE typeof(NEW.spec) <> 'text' OR length(CAST(NEW.spec AS BLOB)) NOT BETWEEN 1 AND 1000
+    OR instr(CAST(NEW.spec AS BLOB), x'00') > 0 OR NEW.spec GLOB '@every*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: run_times must be a JSON array of at most 10000 Unix timestamps in seconds, in the years 1 to 9998')
+  WHERE CASE
+    WHEN typeof(NEW.run_times) <> 'text' OR instr(CAST(NEW.run_times AS BLOB), x'00') > 0 OR NOT json_valid(NEW.run_times) THEN 1
+    WHEN json_type(NEW.run_times) <> 'array' OR json_array_length(NEW.run_times) > 10000 THEN 1
+    ELSE EXISTS (
+      SELECT 1 FROM json_each(NEW.run_times) t
+      WHERE t.type NOT IN ('integer', 'real', 'text') OR CAST(t.value AS INTEGER) IS NOT +t.value
+        OR CAST(t.value AS INTEGER) NOT BETWEEN -62135596800 AND 253370764799)
+  END;
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: payloads must be a JSON array with one element for each of run_times')
+  WHERE json_type(NEW.payloads) <> 'array' OR json_array_length(NEW.payloads) <> json_array_length(NEW.run_times);
+END;
+
+-- Stores the runs after `later_than`, and updates next_run_at. The first of several equal times counts.
+CREATE VIEW IF NOT EXISTS __alkstore_plan(name, run_times, payloads, later_than) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_plan_call INSTEAD OF INSERT ON __alkstore_plan
+BEGIN
+  INSERT INTO __alkstore_planned_run(name, run_at, payload)
+  SELECT NEW.name, run_at, NEW.payloads -> ('$[' || position || ']')
+  FROM (SELECT CAST(t.value AS INTEGER) AS run_at, min(t.key) AS position FROM json_each(NEW.run_times) t GROUP BY 1)
+  WHERE run_at > NEW.later_than
+  ON CONFLICT (name, run_at) DO UPDATE SET payload = excluded.payload WHERE payload IS NOT excluded.payload;
+  UPDATE __alkstore_schedule_2
+  SET next_run_at = coalesce((SELECT min(run_at) FROM __alkstore_planned_run WHERE name = NEW.name), 253370764800)
+  WHERE name = NEW.name
+    AND next_run_at <> coalesce((SELECT min(run_at) FROM __alkstore_planned_run WHERE name = NEW.name), 253370764800);
+END;
+
+-- alkstore_set_schedule: Creates or replaces a schedule, like `alkstore_schedule`, but also accepts a calendar and every
+-- option of a job. A calendar is a list of run times that the client computes, for example from a cron expression and a
+-- time zone.
+--
+-- - `name`, `queue`, `payload`, `start_at`: as in `alkstore_schedule`. A calendar has no `start_at`.
+-- - `spec`: the interval, as in `alkstore_schedule`. For a calendar, a description of up to 1000 bytes that does not
+--   start with `@every`, such as `30 7 * * 1-5 Europe/Berlin`. The database does not interpret it.
+-- - `run_times`: makes the schedule a calendar. A JSON array of up to 10000 Unix timestamps in seconds. They replace the
+--   planned runs that are not yet due. Keep at least 64 runs ahead with `alkstore_extend_calendar`.
+-- - `payloads`: a JSON array with one payload for each of `run_times`.
+-- - `job_payload`: the payload of the jobs that have none in `payloads`. Default: `payload`. With it, `payload` is free
+--   to describe the schedule to the client that maintains it.
+-- - `catch_up`: what happens to missed runs. `all` enqueues each of them, up to 64. `latest` enqueues only the latest,
+--   and cancels the schedule's jobs that have not started. `merge` enqueues only the latest, and none while an earlier
+--   job is waiting. Default: `all`.
+-- - `expires_s`: seconds after its scheduled time at which a run expires. A run that has expired gets no job.
+-- - `priority`, `max_attempts`, `unique_key`, `serial_key`, `visibility_timeout_s`, `backoff_base_s`,
+--   `dead_letter_retention_s`: used for each job, with the same units and defaults as in `alkstore_enqueue`.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
+--
+-- Example:
+--   INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
+--   VALUES ('invoices', 'monthly', 'billing', '{}', json_array(unixepoch('2030-01-01 06:00'), unixepoch('2030-02-01 06:00')));
+
+-- Changes: the tables in tables.sql.
+CREATE VIEW IF NOT EXISTS alkstore_set_schedule(
+  name, spec, queue, payload, run_times, payloads, job_payload, catch_up, priority, max_attempts, expires_s, start_at, unique_key,
+  serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- __alkstore_schedule_2 is written late, because the statements before it depend on the schedule that is being replaced. A
+-- calendar accepts a past time only if that may be a missed run of that schedule, which fired_until records.
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_schedule_call INSTEAD OF INSERT ON alkstore_set_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_interval(spec) SELECT NEW.spec WHERE NEW.run_times IS NULL;
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads)
+  SELECT NEW.spec, NEW.run_times, NEW.payloads WHERE NEW.run_times IS NOT NULL;
+  SELECT CASE
+    WHEN NEW.run_times IS NULL AND NEW.payloads IS NOT NULL THEN RAISE(ABORT, 'AK003 invalid_option: payloads requires run_times')
+    WHEN NEW.run_times IS NOT NULL AND NEW.start_at IS NOT NULL THEN
+      RAISE(ABORT, 'AK003 invalid_option: start_at cannot be combined with run_times')
+    WHEN NEW.catch_up NOT IN ('all', 'latest', 'merge') THEN RAISE(ABORT, 'AK003 invalid_option: catch_up must be all, latest or merge')
+    WHEN typeof(NEW.job_payload) = 'real' THEN RAISE(ABORT, 'AK002 invalid_payload: job_payload is a floating-point number; pass it as JSON text')
+  END;
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
+  INSERT INTO __alkstore_check_options(visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  VALUES (NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_schedule_detail(
+    name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, job_ids, fired_until)
+  SELECT
+    NEW.name, coalesce(NEW.catch_up, 'all'), NEW.job_payload, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s, '[]',
+    CASE
+      WHEN NEW.run_times IS NULL THEN d.fired_until
+      WHEN s.interval_s > 0 THEN max(min(c.now, s.next_run_at - s.interval_s), coalesce(d.fired_until, -1 << 62))
+      WHEN s.spec = NEW.spec AND d.fired_until IS NOT NULL THEN d.fired_until
+      ELSE max(coalesce(d.fired_until, c.now - 1), c.now - 1)
+    END
+  FROM __alkstore_clock c
+  LEFT JOIN __alkstore_schedule_2 s ON s.name = NEW.name LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  WHERE 1
+  ON CONFLICT (name) DO UPDATE SET
+    catch_up = excluded.catch_up,
+    job_payload = excluded.job_payload,
+    visibility_timeout_s = excluded.visibility_timeout_s,
+    backoff_base_s = excluded.backoff_base_s,
+    dead_letter_retention_s = excluded.dead_letter_retention_s,
+    fired_until = excluded.fired_until
+  WHERE (catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until) IS NOT (
+    excluded.catch_up, excluded.job_payload, excluded.visibility_timeout_s, excluded.backoff_base_s,
+    excluded.dead_letter_retention_s, excluded.fired_until);
+  DELETE FROM __alkstore_planned_run
+  WHERE name = NEW.name AND (
+    NEW.run_times IS NULL OR (SELECT s.interval_s FROM __alkstore_schedule_2 s WHERE s.name = NEW.name) IS NOT 0
+    OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN (SELECT CAST(t.value AS INTEGER) FROM json_each(NEW.run_times) t));
+  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  VALUES (
+    NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
+    NEW.serial_key);
+  INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
+  SELECT name, NEW.run_times, NEW.payloads, fired_until FROM __alkstore_schedule_detail WHERE name = NEW.name AND NEW.run_times IS NOT NULL;
+END;
+
+-- alkstore_unschedule: Removes the schedule `name`. Jobs that it has already enqueued are kept.
+--
+-- With `RETURNING`, the statement returns a row if the schedule was removed, and no row if there is no such schedule.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_unschedule(name) VALUES ('digest') RETURNING name;
+
+-- Changes: deletes from __alkstore_schedule_2, __alkstore_schedule_detail, __alkstore_schedule_state and __alkstore_planned_run.
+CREATE VIEW IF NOT EXISTS alkstore_unschedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_unschedule_call INSTEAD OF INSERT ON alkstore_unschedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  DELETE FROM __alkstore_schedule_2 WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+  DELETE FROM __alkstore_schedule_state WHERE name = NEW.name;
+END;
+
+-- Records skipped runs for alkstore_fire_schedules, which has created the schedule's row.
+--
+-- Changes: __alkstore_schedule_state.
+
+-- Records `runs` skipped runs, of which the last was scheduled for `boundary`.
+CREATE VIEW IF NOT EXISTS __alkstore_record_skips(name, runs, boundary, reason) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_record_skips_call INSTEAD OF INSERT ON __alkstore_record_skips
+WHEN NEW.runs > 0
+BEGIN
+  UPDATE __alkstore_schedule_state SET
+    skipped_runs = skipped_runs + NEW.runs,
+    last_skipped_at = iif(last_skipped_at > NEW.boundary, last_skipped_at, NEW.boundary),
+    last_skip_reason = iif(last_skipped_at > NEW.boundary, last_skip_reason, NEW.reason),
+    lost_run_at = iif(NEW.reason IN ('expired', 'over limit'), NEW.boundary, lost_run_at),
+    lost_at = iif(NEW.reason IN ('expired', 'over limit'), advanced_at, lost_at)
+  WHERE name = NEW.name;
+END;
+
+-- Records a schedule's unfired runs up to `until` as skipped for `reason`. If more than 64 of its `missed` runs remain, the rest
+-- are over the limit.
+CREATE VIEW IF NOT EXISTS __alkstore_skip_until(name, until, reason, missed, last_due) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_skip_until_call INSTEAD OF INSERT ON __alkstore_skip_until
+BEGIN
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT NEW.name, iif(is_rest, NEW.missed - runs - 64, runs), iif(is_rest, NEW.last_due, boundary), iif(is_rest, 'over limit', NEW.reason)
+  FROM (
+    SELECT
+      iif(
+        s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
+        (NEW.until - s.next_run_at + s.interval_s) / s.interval_s) AS runs,
+      iif(
+        s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= NEW.until),
+        NEW.until - (NEW.until - s.next_run_at) % s.interval_s) AS boundary
+    FROM __alkstore_schedule_2 s WHERE s.name = NEW.name), (SELECT 0 AS is_rest UNION ALL SELECT 1)
+  ORDER BY is_rest;
+END;
+
+-- alkstore_fire_schedules: Enqueues the jobs of the schedules that are due, and advances each schedule to its next run.
+-- Each missed run gets one job whose `run_at` is the scheduled time, oldest first, up to 64 per schedule; further missed
+-- runs are skipped. `alkstore_set_schedule` can choose to make up fewer. Concurrent calls are safe and never enqueue a
+-- run twice. A run adds no job while a job with the schedule's `unique_key` is waiting.
+--
+-- - `name`: fire only this schedule. Default: all schedules.
+-- - `n`: the batch size. The call stops after the schedule that brings the total to `n` runs, and the remaining
+--   schedules stay due. Default: no limit.
+--
+-- Read the enqueued jobs from `alkstore_fired`. If one schedule's job cannot be enqueued, the whole statement fails and
+-- nothing is enqueued. In that case, fire the other schedules by name.
+--
+-- Errors: AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+
+-- Changes: the tables in tables.sql, __alkstore_fired, and the tables that alkstore_enqueue and alkstore_cancel change.
+
+-- Result table: the jobs that the most recent call enqueued, in order.
+CREATE TABLE IF NOT EXISTS __alkstore_fired (
+  position INTEGER PRIMARY KEY,
+  name     TEXT NOT NULL,
+  queue    TEXT NOT NULL,
+  job_id   INTEGER NOT NULL,
+  boundary INTEGER NOT NULL
+);
+
+-- alkstore_fired: Lists the jobs that the most recent `alkstore_fire_schedules`, `alkstore_trigger_schedule` or
+-- `alkstore_trigger_run` call in this database enqueued. Read it in the same transaction as that call.
+--
+-- - `name`: the schedule name.
+-- - `queue`, `job_id`: the job that was enqueued.
+-- - `boundary`: the scheduled time of the run, which is also the job's `run_at` unless the job replaces an earlier one.
+--
+-- Example:
+--   SELECT * FROM alkstore_fired;
+CREATE VIEW IF NOT EXISTS alkstore_fired AS
+SELECT name, queue, job_id, boundary FROM __alkstore_fired ORDER BY position;
+
+CREATE VIEW IF NOT EXISTS alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
+
+-- Fires the due schedules, most overdue first. `missed` is the number of a schedule's runs that are due. `boundaries_before` is
+-- the number of runs that earlier schedules fire in this call, which enforces the batch size.
+-- Without a WHERE clause, the DELETE would write a page even if the table is empty, which wakes idle workers.
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
+BEGIN
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now)
+  SELECT
+    s.name, s.queue, s.next_run_at, s.interval_s, iif(t.paused_at IS NULL, coalesce(d.catch_up, 'all'), 'paused'),
+    iif(
+      s.interval_s = 0, (SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= s.now),
+      s.next_run_at + (s.missed - 1) * s.interval_s),
+    iif(d.catch_up IS NULL, NULL, s.now - s.expires_s), s.missed, s.now
+  FROM (
+    SELECT *, sum(min(missed, 64)) OVER (ORDER BY next_run_at, name) - min(missed, 64) AS boundaries_before
+    FROM (
+      SELECT
+        s.name, s.queue, s.next_run_at, s.interval_s, s.expires_s, c.now,
+        iif(
+          s.interval_s = 0, (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at <= c.now),
+          (c.now - s.next_run_at) / s.interval_s + 1) AS missed
+      FROM __alkstore_clock c CROSS JOIN __alkstore_schedule_2 s INDEXED BY __alkstore_schedule_2_due ON s.next_run_at <= c.now
+      WHERE NEW.name IS NULL OR s.name = NEW.name
+      ORDER BY s.next_run_at, s.name
+      LIMIT coalesce(CAST(NEW.n AS INTEGER), -1))) s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  LEFT JOIN __alkstore_schedule_state t ON t.name = s.name
+  WHERE NEW.n IS NULL OR s.boundaries_before < CAST(NEW.n AS INTEGER)
+  ORDER BY s.next_run_at, s.name;
+END;
+
+-- Fires one schedule, and advances it past `last_due`, the latest of its due runs. The runs up to `expired_until` get no job. With
+-- catch_up 'all', the first 64 of the others do. Without that limit, a long outage would flood the queue. For a paused
+-- schedule, catch_up is 'paused'.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_schedule_call INSTEAD OF INSERT ON __alkstore_fire_schedule
+BEGIN
+  INSERT INTO __alkstore_schedule_state(name, advanced_at) VALUES (NEW.name, NEW.now)
+  ON CONFLICT (name) DO UPDATE SET advanced_at = excluded.advanced_at;
+  INSERT INTO __alkstore_skip_until(name, until, reason, missed, last_due)
+  SELECT
+    NEW.name,
+    max(NEW.next_run_at - 1, CASE reason WHEN 'paused' THEN NEW.now WHEN 'expired' THEN coalesce(NEW.expired_until, -1 << 62) ELSE NEW.last_due - 1 END),
+    reason, NEW.missed, NEW.last_due
+  FROM (
+    SELECT CASE
+      WHEN NEW.catch_up = 'paused' THEN 'paused'
+      WHEN NEW.catch_up = 'all' OR NEW.last_due <= NEW.expired_until THEN 'expired'
+      ELSE iif(NEW.catch_up = 'latest', 'replaced', 'merged')
+    END AS reason);
+  INSERT INTO __alkstore_fire(name, boundary, now)
+  SELECT NEW.name, boundary, NEW.now
+  FROM (
+    WITH RECURSIVE steps(boundary) AS (
+      SELECT NEW.next_run_at + NEW.interval_s * max(0, coalesce((NEW.expired_until - NEW.next_run_at + NEW.interval_s) / NEW.interval_s, 0))
+      WHERE NEW.interval_s > 0
+      UNION ALL
+      SELECT boundary + NEW.interval_s FROM steps WHERE boundary < NEW.last_due
+      LIMIT 64)
+    SELECT boundary FROM steps
+    UNION ALL
+    SELECT run_at FROM __alkstore_planned_run WHERE NEW.interval_s = 0 AND name = NEW.name)
+  WHERE NEW.catch_up = 'all' AND boundary <= NEW.last_due AND coalesce(boundary > NEW.expired_until, 1)
+  ORDER BY boundary
+  LIMIT 64;
+  INSERT INTO __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now, place)
+  SELECT name, NEW.queue, catch_up, job_ids, NEW.last_due, NEW.now, (
+    SELECT min(min(j.run_at, NEW.last_due)) FROM json_each(d.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+    WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released)
+  FROM __alkstore_schedule_detail d
+  WHERE name = NEW.name AND NEW.catch_up IN ('latest', 'merge') AND NEW.last_due > coalesce(NEW.expired_until, NEW.last_due - 1);
+  DELETE FROM __alkstore_planned_run WHERE name = NEW.name AND run_at <= NEW.now;
+  UPDATE __alkstore_schedule_detail SET fired_until = NEW.last_due WHERE NEW.interval_s = 0 AND name = NEW.name AND fired_until < NEW.last_due;
+  UPDATE __alkstore_schedule_2 SET
+    next_run_at = iif(
+      NEW.interval_s = 0, coalesce((SELECT min(r.run_at) FROM __alkstore_planned_run r WHERE r.name = NEW.name), 253370764800),
+      NEW.last_due + NEW.interval_s),
+    last_error = NULL
+  WHERE name = NEW.name;
+END;
+
+-- Fires one run with catch_up 'latest' or 'merge'. `job_ids` are the schedule's earlier jobs. For 'merge', a job that is being
+-- retried counts half, so that one failure does not delay the next run. It counts while it runs again too, as a released job does,
+-- because their delays can end at the same second as every interval.
+--
+-- `place` is the earliest run_at of the jobs that 'latest' cancels. The new job takes it, or it would never run behind a long backlog.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_latest(name, queue, catch_up, job_ids, boundary, now, place) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_latest_call INSTEAD OF INSERT ON __alkstore_fire_latest
+BEGIN
+  UPDATE __alkstore_schedule_state SET skipped_runs = skipped_runs + 1,
+    last_skipped_at = iif(last_skipped_at > NEW.boundary, last_skipped_at, NEW.boundary),
+    last_skip_reason = iif(last_skipped_at > NEW.boundary, last_skip_reason, 'merged')
+  WHERE name = NEW.name AND NEW.catch_up = 'merge' AND 2 <= (
+    SELECT total(CASE WHEN j.attempts = 0 OR j.released > 0 THEN 2 WHEN j.attempts = 1 AND j.claim_expires_at IS NOT NULL THEN 0 ELSE 1 END)
+    FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+    WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1));
+  SELECT RAISE(IGNORE) WHERE changes() > 0;
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT t.name, 1, min(iif(j.id = t.last_job_id, t.last_run_at, j.created_at), NEW.now), 'replaced'
+  FROM __alkstore_schedule_state t CROSS JOIN json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE t.name = NEW.name AND NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
+  INSERT INTO alkstore_cancel(queue, job_id)
+  SELECT j.queue, j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+  WHERE NEW.catch_up = 'latest' AND +j.queue = NEW.queue AND j.claim_expires_at IS NULL AND j.attempts = j.released;
+  INSERT INTO __alkstore_fire(name, boundary, now, place) VALUES (NEW.name, NEW.boundary, NEW.now, NEW.place);
+  UPDATE __alkstore_schedule_detail SET job_ids = (
+    SELECT json_group_array(id) FROM (
+      SELECT j.id FROM json_each(NEW.job_ids) e CROSS JOIN __alkstore_job_2 j ON j.id = e.value
+      WHERE +j.queue = NEW.queue AND coalesce(j.expires_at >= NEW.now, 1)
+      UNION ALL
+      SELECT f.job_id FROM __alkstore_fired f WHERE f.position = (SELECT max(position) FROM __alkstore_fired) AND f.name = NEW.name))
+  WHERE name = NEW.name;
+END;
+
+-- Enqueues the job for one run, and records it in __alkstore_fired. `is_extra` marks a triggered run. If the job
+-- is deduplicated by its unique_key, changes() is 0 and the next three statements do nothing. alkstore_enqueue rejects run_at
+-- together with serial_key, so the first UPDATE sets the run_at of such a job.
+CREATE VIEW IF NOT EXISTS __alkstore_fire(name, boundary, now, is_extra, place, payload) AS SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_call INSTEAD OF INSERT ON __alkstore_fire
+BEGIN
+  INSERT INTO alkstore_enqueue(
+    queue, payload, run_at, priority, expires_s, max_attempts, unique_key, serial_key, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s)
+  SELECT
+    s.queue, coalesce(NEW.payload, r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
+    s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
+    d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
+  FROM __alkstore_schedule_2 s
+  LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
+  LEFT JOIN __alkstore_planned_run r ON r.name = s.name AND r.run_at = NEW.boundary AND NEW.is_extra IS NULL
+  WHERE s.name = NEW.name;
+  INSERT INTO __alkstore_fired(name, queue, job_id, boundary)
+  SELECT name, queue, last_insert_rowid(), NEW.boundary FROM __alkstore_schedule_2 WHERE name = NEW.name AND changes() > 0;
+  UPDATE __alkstore_job_2 SET run_at = coalesce(NEW.place, NEW.boundary)
+  WHERE changes() > 0 AND run_at <> coalesce(NEW.place, NEW.boundary)
+    AND id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid());
+  UPDATE __alkstore_schedule_state SET last_run_at = NEW.boundary, last_job_id = (SELECT job_id FROM __alkstore_fired WHERE position = last_insert_rowid())
+  WHERE name = NEW.name AND NEW.is_extra IS NULL
+    AND (NEW.name, NEW.boundary) = (SELECT f.name, f.boundary FROM __alkstore_fired f WHERE f.position = last_insert_rowid());
+  INSERT INTO __alkstore_record_skips(name, runs, boundary, reason)
+  SELECT NEW.name, 1, NEW.boundary, 'merged' WHERE changes() = 0 AND NEW.is_extra IS NULL;
+END;
+
+-- Records why a schedule could not be fired. A trigger cannot catch errors, so the scheduler calls this after firing the
+-- schedule by name has failed. On PostgreSQL, fire_schedules records the error itself.
+CREATE VIEW IF NOT EXISTS __alkstore_schedule_failed(name, error) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_failed_call INSTEAD OF INSERT ON __alkstore_schedule_failed
+BEGIN
+  UPDATE __alkstore_schedule_2 SET last_error = substr(NEW.error, 1, 65536)
+  WHERE name = NEW.name AND last_error IS NOT substr(NEW.error, 1, 65536);
+END;
+
+-- alkstore_pause_schedule: Pauses the schedule `name`. It still advances, but its runs are skipped until it is resumed.
+-- Replacing the schedule keeps the pause. Jobs that it has already enqueued are not affected.
+--
+-- With `RETURNING`, the statement returns no row if the schedule does not exist or is already paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_pause_schedule(name) VALUES ('digest') RETURNING name;
+
+-- Changes: __alkstore_schedule_state.
+CREATE VIEW IF NOT EXISTS alkstore_pause_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_pause_schedule_call INSTEAD OF INSERT ON alkstore_pause_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND NOT paused);
+  INSERT INTO __alkstore_schedule_state(name, paused_at) VALUES (NEW.name, (SELECT now FROM __alkstore_clock))
+  ON CONFLICT (name) DO UPDATE SET paused_at = excluded.paused_at;
+END;
+
+-- alkstore_resume_schedule: Resumes the paused schedule `name`. The runs that were due during the pause are not made up.
+--
+-- With `RETURNING`, the statement returns no row if the schedule does not exist or is not paused.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_resume_schedule(name) VALUES ('digest') RETURNING name;
+
+-- Changes: the tables in tables.sql and __alkstore_fired. Firing skips the due runs, in case no scheduler has done so.
+CREATE VIEW IF NOT EXISTS alkstore_resume_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_resume_schedule_call INSTEAD OF INSERT ON alkstore_resume_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND paused);
+  INSERT INTO alkstore_fire_schedules(name) VALUES (NEW.name);
+  UPDATE __alkstore_schedule_state SET paused_at = NULL WHERE name = NEW.name;
+END;
+
+-- alkstore_trigger_schedule: Enqueues a job of the schedule `name` now, in addition to its scheduled runs. The job has
+-- the schedule's payload and options, but no `unique_key`.
+--
+-- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_trigger_schedule(name) VALUES ('digest') RETURNING (SELECT job_id FROM alkstore_fired);
+
+-- Changes: __alkstore_fired, and the tables that alkstore_enqueue changes.
+CREATE VIEW IF NOT EXISTS alkstore_trigger_schedule(name) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_schedule_call INSTEAD OF INSERT ON alkstore_trigger_schedule
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
+END;
+
+-- alkstore_trigger_run: Enqueues a job of the schedule `name` for a past time, such as that of a skipped run. The job has
+-- the schedule's options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
+--
+-- - `scheduled_for`: the Unix timestamp that becomes the job's `run_at`. It cannot be in the future.
+-- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`.
+--
+-- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('digest', unixepoch('2024-01-01 03:00'));
+
+-- Changes: as alkstore_trigger_schedule, and __alkstore_schedule_state if this is the run that alkstore_doctor reports.
+CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
+  WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
+    OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);
+  DELETE FROM __alkstore_fired WHERE position > 0;
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
+  WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
+  INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
+  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, NEW.payload);
+END;
+
+-- alkstore_lead_schedules: Makes `owner` the leader among the schedulers for `ttl_s` seconds, or renews its leadership.
+-- Having a leader avoids redundant work, but `alkstore_fire_schedules` is correct without one.
+--
+-- With `RETURNING`, the statement returns a row if `owner` is now the leader, and no row if another scheduler is.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_lead_schedules(owner, ttl_s) VALUES ('host-1', 30) RETURNING owner;
+
+-- Changes: both calls in this file change __alkstore_lock. The leader is the owner of the lock named __alkstore_scheduler.
+CREATE VIEW IF NOT EXISTS alkstore_lead_schedules(owner, ttl_s) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_lead_schedules_call INSTEAD OF INSERT ON alkstore_lead_schedules
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  SELECT RAISE(IGNORE) WHERE EXISTS (
+    SELECT 1 FROM alkstore_locks WHERE name = '__alkstore_scheduler' AND owner <> NEW.owner);
+  INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES ('__alkstore_scheduler', NEW.owner, NEW.ttl_s);
+END;
+
+-- alkstore_resign_schedules: Gives up the leadership of `owner`, so that another scheduler can take over without waiting
+-- for it to expire.
+--
+-- With `RETURNING`, the statement returns a row if `owner` was the leader, and no row if it was not.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_resign_schedules(owner) VALUES ('host-1') RETURNING owner;
+CREATE VIEW IF NOT EXISTS alkstore_resign_schedules(owner) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_resign_schedules_call INSTEAD OF INSERT ON alkstore_resign_schedules
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM alkstore_locks WHERE name = '__alkstore_scheduler' AND owner = NEW.owner);
+  DELETE FROM __alkstore_lock WHERE name = '__alkstore_scheduler';
+END;
+
+
+-- Event streams and pub/sub messages
+-- The tables that store event streams and their consumers, and the validation that the stream calls share.
+
+-- Events are kept until they are trimmed. All streams share one sequence of offsets. SQLite has one writer at a time, so
+-- offsets increase in commit order and a reader cannot miss an event. AUTOINCREMENT prevents the reuse of a trimmed event's
+-- offset.
+CREATE TABLE IF NOT EXISTS __alkstore_event (
+  event_offset INTEGER PRIMARY KEY AUTOINCREMENT,
+  stream       TEXT NOT NULL,
+  payload      TEXT NOT NULL,
+  published_at INTEGER NOT NULL
+);
+
+-- Every index implicitly ends with the rowid, so this one is ordered by (stream, event_offset). alkstore_events forces its use,
+-- because statistics from a small table would make SQLite scan all streams.
+CREATE INDEX IF NOT EXISTS __alkstore_event_stream ON __alkstore_event (stream);
+
+-- event_offset is the offset of the last event that the consumer has processed, or 0 to start at the beginning.
+CREATE TABLE IF NOT EXISTS __alkstore_consumer (
+  stream       TEXT NOT NULL,
+  name         TEXT NOT NULL,
+  event_offset INTEGER NOT NULL,
+  saved_at     INTEGER NOT NULL,
+  PRIMARY KEY (stream, name)
+) WITHOUT ROWID;
+
+-- Validates the name of a stream, consumer or channel. This is separate from __alkstore_check_name because every queue call
+-- pays for the size of that trigger.
+CREATE VIEW IF NOT EXISTS __alkstore_check_stream_name(what, name) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_stream_name_call INSTEAD OF INSERT ON __alkstore_check_stream_name
+WHEN typeof(NEW.name) <> 'text' OR NEW.name = '' OR length(CAST(NEW.name AS BLOB)) > 255
+  OR instr(CAST(NEW.name AS BLOB), x'00') > 0 OR (NEW.what <> 'consumer' AND substr(NEW.name, 1, 11) = '__alkstore_')
+BEGIN
+  SELECT CASE NEW.what
+    WHEN 'stream' THEN
+      RAISE(ABORT, 'AK001 invalid_name: stream must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
+    WHEN 'consumer' THEN RAISE(ABORT, 'AK001 invalid_name: consumer must be text of 1 to 255 bytes without NUL')
+    WHEN 'channel' THEN
+      RAISE(ABORT, 'AK001 invalid_name: channel must be text of 1 to 255 bytes without NUL, and must not start with __alkstore_')
+  END;
+END;
+
+-- Validates the names of a stream and a consumer, and an offset. The offset must be NULL, or from 0 to the highest one issued.
+CREATE VIEW IF NOT EXISTS __alkstore_check_consumer(stream, name, event_offset) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer
+BEGIN
+  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be the offset of an event, or 0')
+  WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
+    coalesce(
+      (SELECT max(seq) FROM sqlite_sequence WHERE name = '__alkstore_event'), (SELECT max(event_offset) FROM __alkstore_event), 0);
+END;
+
+-- alkstore_publish: Appends an event to `stream`. The event is part of the caller's transaction. An `INSERT` with
+-- several rows appends all of the events in order, or none.
+--
+-- - `payload`: JSON text, stored byte for byte.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
+--   INSERT INTO alkstore_publish(stream, payload) VALUES ('orders', '{"id": 7}');
+
+-- Changes: __alkstore_event, and its offset counter in sqlite_sequence.
+CREATE VIEW IF NOT EXISTS alkstore_publish(stream, payload) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish
+BEGIN
+  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_event(stream, payload, published_at)
+  SELECT
+    NEW.stream,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
+END;
+
+-- alkstore_subscribe: Registers `consumer` as a consumer of `stream`. An existing consumer keeps its offset, so it is
+-- safe to subscribe at every startup.
+--
+-- - `after`: the consumer starts with the first event after this offset. Default: the oldest stored event.
+--
+-- With `RETURNING`, the statement returns a row if the consumer was created, and no row if it already exists.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
+
+-- Changes: __alkstore_consumer.
+CREATE VIEW IF NOT EXISTS alkstore_subscribe(stream, consumer, after) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_subscribe_call INSTEAD OF INSERT ON alkstore_subscribe
+BEGIN
+  INSERT INTO __alkstore_check_consumer(stream, name, event_offset) VALUES (NEW.stream, NEW.consumer, NEW.after);
+  SELECT RAISE(IGNORE) WHERE EXISTS (SELECT 1 FROM __alkstore_consumer WHERE stream = NEW.stream AND name = NEW.consumer);
+  INSERT INTO __alkstore_consumer(stream, name, event_offset, saved_at)
+  SELECT NEW.stream, NEW.consumer, coalesce(NEW.after, 0), now FROM __alkstore_clock;
+END;
+
+-- alkstore_events: Lists the events of all streams. Use it to read from an offset that you store yourself.
+--
+-- - `stream`, `event_offset`: the stream and the event's position in it.
+-- - `payload`, `published_at`: the event's JSON and when it was published.
+--
+-- Example:
+--   SELECT event_offset, payload FROM alkstore_events
+--   WHERE stream = 'orders' AND event_offset > 17 ORDER BY event_offset LIMIT 100;
+CREATE VIEW IF NOT EXISTS alkstore_events(stream, event_offset, payload, published_at) AS
+SELECT stream, event_offset, payload, published_at FROM __alkstore_event INDEXED BY __alkstore_event_stream;
+
+-- alkstore_unread: Lists the events after the saved offset of each `consumer`, in order. Reading does not advance the
+-- consumer; use `alkstore_save_offset` for that.
+--
+-- - `stream`, `event_offset`: the stream and the event's position in it.
+-- - `payload`, `published_at`: the event's JSON and when it was published.
+-- - `after`: the offset of the previous event or, in the first row, the offset that the read started after. Pass it to
+--   `alkstore_save_offset`.
+--
+-- Example:
+--   SELECT event_offset, payload, after FROM alkstore_unread WHERE stream = 'orders' AND consumer = 'billing' LIMIT 100;
+CREATE VIEW IF NOT EXISTS alkstore_unread(stream, consumer, event_offset, payload, published_at, after) AS
+SELECT
+  c.stream, c.name, e.event_offset, e.payload, e.published_at,
+  coalesce(
+    (SELECT p.event_offset FROM alkstore_events p
+     WHERE p.stream = c.stream AND p.event_offset > c.event_offset AND p.event_offset < e.event_offset
+     ORDER BY p.event_offset DESC LIMIT 1),
+    c.event_offset)
+FROM __alkstore_consumer c CROSS JOIN alkstore_events e ON e.stream = c.stream AND e.event_offset > c.event_offset
+ORDER BY c.stream, c.name, e.event_offset;
+
+-- alkstore_save_offset: Saves the position of `consumer` in `stream`. Call it in the transaction that processes the
+-- events, so that both commit together.
+--
+-- - `event_offset`: the offset of the last processed event, or 0 for the beginning. It may be lower than the current
+--   offset.
+-- - `after`: save only if the consumer is still at this offset. Pass the `after` value of the first event that you read.
+--   Default: no check.
+--
+-- With `RETURNING`, the statement returns a row if the offset was saved, and no row if there is no such consumer or it
+-- is no longer at `after`. In that case, roll back, because another reader may have processed the events.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_save_offset(stream, consumer, event_offset, after) VALUES ('orders', 'billing', 1, 0) RETURNING consumer;
+
+-- Changes: __alkstore_consumer. event_offset is mandatory, so NULL is replaced by -1, which fails validation.
+CREATE VIEW IF NOT EXISTS alkstore_save_offset(stream, consumer, event_offset, after) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_offset_call INSTEAD OF INSERT ON alkstore_save_offset
+BEGIN
+  INSERT INTO __alkstore_check_consumer(stream, name, event_offset)
+  VALUES (NEW.stream, NEW.consumer, coalesce(NEW.event_offset, -1));
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_consumer
+    WHERE stream = NEW.stream AND name = NEW.consumer AND event_offset = coalesce(NEW.after, event_offset));
+  UPDATE __alkstore_consumer SET event_offset = NEW.event_offset, saved_at = (SELECT now FROM __alkstore_clock)
+  WHERE stream = NEW.stream AND name = NEW.consumer;
+END;
+
+-- alkstore_unsubscribe: Removes `consumer` and its saved offset from `stream`. Events that it had not read can then be
+-- trimmed.
+--
+-- With `RETURNING`, the statement returns a row if the consumer was removed, and no row if there is no such consumer.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_unsubscribe(stream, consumer) VALUES ('orders', 'billing') RETURNING consumer;
+
+-- Changes: deletes from __alkstore_consumer.
+CREATE VIEW IF NOT EXISTS alkstore_unsubscribe(stream, consumer) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_unsubscribe_call INSTEAD OF INSERT ON alkstore_unsubscribe
+BEGIN
+  INSERT INTO __alkstore_check_consumer(stream, name) VALUES (NEW.stream, NEW.consumer);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_consumer WHERE stream = NEW.stream AND name = NEW.consumer);
+  DELETE FROM __alkstore_consumer WHERE stream = NEW.stream AND name = NEW.consumer;
+END;
+
+-- alkstore_trim_stream: Deletes old events from `stream`, but never an event that one of its consumers has not read.
+-- Read the number of deleted events from `alkstore_trimmed`.
+--
+-- - `event_offset`: delete events up to and including this offset. By default, the call deletes the events that every
+--   consumer has read, and nothing if there are no consumers.
+-- - `n`: the batch size. The call deletes at most the `n` oldest events, so repeat it until it deletes fewer than `n`.
+--   Default: no limit.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_trim_stream(stream) VALUES ('orders') RETURNING (SELECT trimmed FROM alkstore_trimmed);
+
+-- Changes: deletes from __alkstore_event, and updates __alkstore_trimmed.
+
+-- Result table: the count of the most recent trim, in at most one row.
+CREATE TABLE IF NOT EXISTS __alkstore_trimmed (id INTEGER PRIMARY KEY CHECK (id = 1), trimmed INTEGER NOT NULL);
+
+-- alkstore_trimmed: Shows the number of events (`trimmed`) that the most recent trim in this database deleted. Read it
+-- in the same transaction as the trim.
+--
+-- Example:
+--   SELECT trimmed FROM alkstore_trimmed;
+
+-- An empty table counts as zero, because a schema-only dump or a test framework's cleanup leaves no row.
+CREATE VIEW IF NOT EXISTS alkstore_trimmed(trimmed) AS SELECT coalesce(max(trimmed), 0) FROM __alkstore_trimmed;
+
+CREATE VIEW IF NOT EXISTS alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+-- Stops at the lowest of the requested offset and the consumers' offsets. min() ignores NULL.
+CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_check INSTEAD OF INSERT ON alkstore_trim_stream
+BEGIN
+  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
+  WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
+  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_trim_stream(stream, last, n)
+  SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
+    SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
+    SELECT event_offset FROM __alkstore_consumer WHERE stream = NEW.stream);
+END;
+
+-- Deletes the oldest `n` events whose offset is at most `last`, or none if `last` is NULL. An `n` of -1 means no limit. The
+-- count is stored only if it differs from the stored one, so that repeated idle trims write nothing.
+CREATE VIEW IF NOT EXISTS __alkstore_trim_stream(stream, last, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_trim_stream_call INSTEAD OF INSERT ON __alkstore_trim_stream
+BEGIN
+  INSERT INTO __alkstore_trimmed(id, trimmed)
+  SELECT 1, t.n
+  FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
+  WHERE t.n <> (SELECT trimmed FROM alkstore_trimmed)
+  ON CONFLICT (id) DO UPDATE SET trimmed = excluded.trimmed;
+  INSERT INTO __alkstore_forget_event(event_offset)
+  SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
+END;
+
+-- Deletes one event. A DELETE in a trigger cannot use INDEXED BY, so deleting the whole range in one statement could scan all
+-- streams if ANALYZE ran while the table was small.
+CREATE VIEW IF NOT EXISTS __alkstore_forget_event(event_offset) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_forget_event_call INSTEAD OF INSERT ON __alkstore_forget_event
+BEGIN
+  DELETE FROM __alkstore_event WHERE event_offset = NEW.event_offset;
+END;
+
+-- alkstore_notify: Sends a pub/sub message to the current listeners of `channel` when the transaction commits. Listeners
+-- read it from `alkstore_messages`.
+--
+-- - `payload`: JSON text, at most 7999 bytes.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload.
+--
+-- Example:
+--   INSERT INTO alkstore_notify(channel, payload) VALUES ('prices', '{"id": 7}');
+
+-- Changes: __alkstore_message, and its ID counter in sqlite_sequence.
+--
+-- SQLite has no NOTIFY, so messages are stored briefly in this table and listeners poll it. The limit of 7999 bytes is that of
+-- PostgreSQL's NOTIFY.
+CREATE TABLE IF NOT EXISTS __alkstore_message (
+  id      INTEGER PRIMARY KEY AUTOINCREMENT,
+  channel TEXT NOT NULL,
+  payload TEXT NOT NULL,
+  sent_at INTEGER NOT NULL
+);
+
+-- alkstore_messages: Lists recent pub/sub messages, which are kept for at least 300 seconds. To listen, note the highest
+-- `message_id` (0 if there are no rows), poll `PRAGMA data_version`, and read the newer rows when it changes.
+--
+-- - `channel`, `payload`: the values given to `alkstore_notify`.
+-- - `sent_at`: when the message was sent.
+--
+-- Example:
+--   SELECT message_id, payload FROM alkstore_messages WHERE channel = 'prices' AND message_id > 17 ORDER BY message_id;
+CREATE VIEW IF NOT EXISTS alkstore_messages(message_id, channel, payload, sent_at) AS
+SELECT id, channel, payload, sent_at FROM __alkstore_message;
+
+CREATE VIEW IF NOT EXISTS alkstore_notify(channel, payload) AS SELECT NULL, NULL WHERE 0;
+
+-- Deletes up to two old messages for each new one, so that a backlog shrinks and every call stays short.
+-- The two oldest messages are deleted separately. With IN, SQLite scans the table if ANALYZE ran while it was small.
+CREATE TRIGGER IF NOT EXISTS __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
+BEGIN
+  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  SELECT RAISE(ABORT, 'AK002 invalid_payload: a message must be at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
+  INSERT INTO __alkstore_message(channel, payload, sent_at)
+  SELECT
+    NEW.channel,
+    CASE
+      -- A REAL is printed exactly: see core/payload.sql.
+      WHEN typeof(NEW.payload) = 'real' THEN (
+        SELECT printf(
+          CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+          NEW.payload)
+        FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s))
+      ELSE NEW.payload
+    END,
+    now
+  FROM __alkstore_clock;
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT id FROM __alkstore_message ORDER BY id LIMIT 1, 1) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
+  DELETE FROM __alkstore_message
+  WHERE id = (SELECT min(id) FROM __alkstore_message) AND sent_at < (SELECT now FROM __alkstore_clock) - 300;
+END;
+
+
+-- Worker check-ins
+-- The tables that store worker check-ins.
+
+-- The latest check-in of each worker for each queue. handlers is NULL if the worker has checked out.
+CREATE TABLE IF NOT EXISTS __alkstore_worker (
+  worker_id TEXT NOT NULL,
+  queue     TEXT NOT NULL,
+  seen_at   INTEGER NOT NULL,
+  handlers  INTEGER,
+  busy      INTEGER NOT NULL,
+  PRIMARY KEY (worker_id, queue)
+) WITHOUT ROWID;
+
+-- The totals of all workers for each minute and queue. `minute` is the Unix time at which the minute starts, or 0 for the row
+-- that accumulates everything older than a day. waited and took are histograms, stored as JSON arrays.
+CREATE TABLE IF NOT EXISTS __alkstore_activity (
+  minute  INTEGER NOT NULL,
+  queue   TEXT NOT NULL,
+  workers INTEGER NOT NULL,
+  done    INTEGER NOT NULL,
+  retried INTEGER NOT NULL,
+  failed  INTEGER NOT NULL,
+  waited  TEXT NOT NULL,
+  took    TEXT NOT NULL,
+  PRIMARY KEY (minute, queue)
+) WITHOUT ROWID;
+
+-- The attempts of each base queue, task and period (check_in_tasks.sql). period_s is 300, 3600 or 21600. In the total of all older
+-- periods, period_s and started_at are 0. took and waited are JSON objects that map rounded milliseconds to counts.
+CREATE TABLE IF NOT EXISTS __alkstore_task_activity (
+  id         INTEGER PRIMARY KEY,
+  queue      TEXT NOT NULL,
+  task       TEXT NOT NULL,
+  period_s   INTEGER NOT NULL,
+  started_at INTEGER NOT NULL,
+  done       INTEGER NOT NULL,
+  retried    INTEGER NOT NULL,
+  failed     INTEGER NOT NULL,
+  took_ms    INTEGER NOT NULL,
+  waited_ms  INTEGER NOT NULL,
+  took       TEXT NOT NULL,
+  waited     TEXT NOT NULL
+);
+
+CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_task_activity_key ON __alkstore_task_activity (queue, task, period_s, started_at);
+CREATE INDEX IF NOT EXISTS __alkstore_task_activity_age ON __alkstore_task_activity (period_s, started_at);
+
+-- The number of ready jobs of each base queue, every five minutes (backlog_history.sql).
+CREATE TABLE IF NOT EXISTS __alkstore_backlog_sample (
+  queue      TEXT NOT NULL,
+  sampled_at INTEGER NOT NULL,
+  ready      INTEGER NOT NULL,
+  capped     INTEGER NOT NULL,
+  PRIMARY KEY (queue, sampled_at)
+) WITHOUT ROWID;
+
+CREATE INDEX IF NOT EXISTS __alkstore_backlog_sample_age ON __alkstore_backlog_sample (sampled_at);
+
+-- alkstore_backlog_history: Shows the backlog of each queue over the last 8 days. `alkstore_check_in` takes a sample
+-- every five minutes, so there are none while a queue has no worker.
+--
+-- - `queue`, `sampled_at`: the base queue, and the start of the five minutes in which the sample was taken.
+-- - `ready`: the number of ready jobs of the queue and all its tenants.
+-- - `capped`: 1 if counting stopped at 250,000 jobs, otherwise 0.
+--
+-- Example:
+--   SELECT sampled_at, ready FROM alkstore_backlog_history WHERE queue = 'emails' ORDER BY sampled_at DESC LIMIT 12;
+CREATE VIEW IF NOT EXISTS alkstore_backlog_history AS
+SELECT queue, sampled_at, ready, capped FROM __alkstore_backlog_sample;
+
+-- Samples a base queue, unless these five minutes have a sample. The count reads only indexes, because the rows contain payloads and
+-- the write lock is held. Only the first 2,000 rows are read, to subtract the jobs that have expired or whose lease has expired.
+-- Deleting the queue's oldest sample keeps up with any number of queues. check_in.sql covers those that no longer check in.
+CREATE VIEW IF NOT EXISTS __alkstore_sample_backlog(queue, now) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_sample_backlog_call INSTEAD OF INSERT ON __alkstore_sample_backlog
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.now / 300 * 300)
+BEGIN
+  INSERT INTO __alkstore_backlog_sample(queue, sampled_at, ready, capped)
+  SELECT NEW.queue, NEW.now / 300 * 300,
+    count(id) - (SELECT count(*) FROM (
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
+      UNION ALL
+      SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      LIMIT 2000) head
+      WHERE (SELECT j.claim_expires_at IS NOT NULL OR j.expires_at < NEW.now FROM __alkstore_job_2 j WHERE j.id = head.id)),
+    count(*) = 250000
+  FROM (
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
+    UNION ALL
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    UNION ALL
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
+    UNION ALL
+    SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    LIMIT 250000);
+  DELETE FROM __alkstore_backlog_sample
+  WHERE queue = NEW.queue AND sampled_at < NEW.now - 691200
+    AND sampled_at = (SELECT min(sampled_at) FROM __alkstore_backlog_sample WHERE queue = NEW.queue);
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_delete_sample(queue, sampled_at) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_sample_call INSTEAD OF INSERT ON __alkstore_delete_sample
+BEGIN
+  DELETE FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.sampled_at;
+END;
+
+-- alkstore_check_in_tasks: Reports ended attempts by task, for the `alkstore_task_activity` and `alkstore_task_stats`
+-- views. Call it with `alkstore_check_in` if attempts have ended, outside any job's transaction.
+--
+-- - `queue`: the queue. A tenant's queue counts under its base queue.
+-- - `tasks`: a JSON array of at most 256 objects. Each has `task`, which is a name or null, and optionally the counts
+--   `done`, `retried` and `failed`. The optional `took` and `waited` map up to 256 durations in milliseconds to counts,
+--   and `took_ms` and `waited_ms` are their exact sums. A name is cut at 200 characters. A queue has at most 200 names,
+--   and further ones count as `(other)`.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_check_in_tasks(queue, tasks)
+--   VALUES ('emails', '[{"task": "send", "done": 3, "took": {"40": 2, "96": 1}}]');
+
+-- Changes: __alkstore_task_activity. Each call can merge more old rows than it adds.
+CREATE VIEW IF NOT EXISTS alkstore_check_in_tasks(queue, tasks) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_in_tasks_call INSTEAD OF INSERT ON alkstore_check_in_tasks
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: tasks must be a JSON array of at most 256 objects, without NUL')
+  WHERE CASE
+    WHEN typeof(NEW.tasks) <> 'text' OR NOT json_valid(NEW.tasks) THEN true
+    ELSE json_type(NEW.tasks) <> 'array' OR json_array_length(NEW.tasks) > 256
+      OR instr(NEW.tasks, char(0)) OR instr(replace(NEW.tasks, char(92, 92), ''), char(92) || 'u0000')
+      OR EXISTS (SELECT 1 FROM json_each(NEW.tasks) WHERE type <> 'object') END;
+  INSERT INTO __alkstore_check_task(entry) SELECT value FROM json_each(NEW.tasks);
+  INSERT INTO __alkstore_merge_tasks(now, n) VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
+  INSERT INTO __alkstore_record_tasks(queue, tasks)
+  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), NEW.tasks);
+END;
+
+-- Raises AK003 unless the JSON object `entry` is a valid element of `tasks`. A lone surrogate would be stored as invalid UTF-8, which
+-- drivers cannot read. GLOB reads one as U+FFFD, as it does the three valid characters that are removed first.
+CREATE VIEW IF NOT EXISTS __alkstore_check_task(entry) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_task_call INSTEAD OF INSERT ON __alkstore_check_task
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: each entry of tasks needs a task, which is a valid Unicode string or null')
+  WHERE coalesce(json_type(NEW.entry, '$.task'), '') NOT IN ('text', 'null')
+    OR replace(replace(replace(json_extract(NEW.entry, '$.task'), char(65533), ''), char(65534), ''), char(65535), '')
+      GLOB '*' || char(65533) || '*';
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the keys of an entry of tasks are task, done, retried, failed, took, waited, took_ms and waited_ms')
+  FROM json_each(NEW.entry) WHERE key NOT IN ('task', 'done', 'retried', 'failed', 'took', 'waited', 'took_ms', 'waited_ms');
+  SELECT RAISE(ABORT, 'AK003 invalid_option: done, retried and failed must be whole numbers from 0 to 2147483647, and took_ms and waited_ms from 0 to 2^53 - 1')
+  FROM json_each(NEW.entry)
+  WHERE key NOT IN ('task', 'took', 'waited') AND type <> 'null' AND (
+    type NOT IN ('integer', 'real') OR value <> CAST(value AS INTEGER)
+    OR value NOT BETWEEN 0 AND iif(key GLOB '*_ms', 9007199254740991, 2147483647));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: took and waited must be objects that map at most 256 whole numbers of milliseconds to counts from 0 to 2147483647')
+  FROM json_each(NEW.entry) h
+  WHERE CASE WHEN h.key NOT IN ('took', 'waited') OR h.type = 'null' THEN false WHEN h.type <> 'object' THEN true ELSE (
+    SELECT count(*) > 256 OR max(
+      e.key <> printf('%d', max(CAST(e.key AS INTEGER), 0)) OR length(e.key) > 15
+      OR e.type NOT IN ('integer', 'real') OR e.value <> CAST(e.value AS INTEGER) OR e.value NOT BETWEEN 0 AND 2147483647)
+    FROM json_each(h.value) e) END;
+END;
+
+-- Records a valid report for a base queue. New names take the free places in name order. The names are counted at most once.
+CREATE VIEW IF NOT EXISTS __alkstore_record_tasks(queue, tasks) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_record_tasks_call INSTEAD OF INSERT ON __alkstore_record_tasks
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT NEW.queue,
+    CASE
+      WHEN is_known THEN name
+      WHEN dense_rank() OVER (PARTITION BY is_known ORDER BY name) <= (
+        SELECT 200 - count(DISTINCT task) FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
+        WHERE queue = NEW.queue AND task <> '(other)') THEN name
+      ELSE '(other)' END,
+    300, (SELECT now / 300 * 300 FROM __alkstore_clock),
+    coalesce(json_extract(entry, '$.done'), 0), coalesce(json_extract(entry, '$.retried'), 0), coalesce(json_extract(entry, '$.failed'), 0),
+    coalesce(json_extract(entry, '$.took_ms'), (SELECT total(key * value) FROM json_each(entry, '$.took'))),
+    coalesce(json_extract(entry, '$.waited_ms'), (SELECT total(key * value) FROM json_each(entry, '$.waited'))),
+    json_extract(entry, '$.took'), json_extract(entry, '$.waited')
+  FROM (
+    SELECT entry, name, name = '(other)' OR EXISTS (
+      SELECT 1 FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = name) AS is_known
+    FROM (SELECT value AS entry, substr(coalesce(json_extract(value, '$.task'), ''), 1, 200) AS name FROM json_each(NEW.tasks)));
+END;
+
+-- Adds counts to the row of a task and period, creating the row if necessary. The casts stop a sum at 2^63 - 1.
+-- New durations are rounded to three significant bits. SQLite may be built without log2(), but x, 2x and 4x together have two more
+-- octal digits than x has bits.
+CREATE VIEW IF NOT EXISTS __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_task_period_call INSTEAD OF INSERT ON __alkstore_add_task_period
+BEGIN
+  INSERT INTO __alkstore_task_activity(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  VALUES (NEW.queue, NEW.task, NEW.period_s, NEW.started_at, 0, 0, 0, 0, 0, json_object(), json_object())
+  ON CONFLICT DO NOTHING;
+  UPDATE __alkstore_task_activity SET
+    done = done + NEW.done,
+    retried = retried + NEW.retried,
+    failed = failed + NEW.failed,
+    took_ms = CAST(took_ms + NEW.took_ms AS INTEGER),
+    waited_ms = CAST(waited_ms + NEW.waited_ms AS INTEGER),
+    took = (
+      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
+        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
+          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(took)
+          UNION ALL
+          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
+          FROM json_each(NEW.took) WHERE value > 0)
+        GROUP BY rounded)),
+    waited = (
+      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
+        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
+          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(waited)
+          UNION ALL
+          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
+          FROM json_each(NEW.waited) WHERE value > 0)
+        GROUP BY rounded))
+  WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
+    WHERE queue = NEW.queue AND task = NEW.task AND period_s = NEW.period_s AND started_at = NEW.started_at);
+END;
+
+-- Merges up to `n` old rows of any queue. A longer period is formed only once all of it is old enough, so that it does not widen
+-- the spans of alkstore_task_stats.
+CREATE VIEW IF NOT EXISTS __alkstore_merge_tasks(now, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_merge_tasks_call INSTEAD OF INSERT ON __alkstore_merge_tasks
+BEGIN
+  INSERT INTO __alkstore_merge_task_period(id, queue, task, period_s)
+  SELECT a.id, a.queue, a.task, CASE
+    WHEN a.started_at < NEW.now / 21600 * 21600 - 691200 THEN 0
+    WHEN a.started_at < NEW.now / 21600 * 21600 - 86400 THEN 21600
+    ELSE 3600 END
+  FROM json_each('[21600, 3600, 300]') p CROSS JOIN __alkstore_task_activity a INDEXED BY __alkstore_task_activity_age
+  WHERE a.period_s = p.value AND a.started_at < CASE p.value
+    WHEN 21600 THEN NEW.now / 21600 * 21600 - 691200
+    WHEN 3600 THEN NEW.now / 21600 * 21600 - 86400
+    ELSE NEW.now / 3600 * 3600 - 3600 END
+  LIMIT NEW.n;
+END;
+
+-- Moves the row `id` into a period of length `period_s`.
+CREATE VIEW IF NOT EXISTS __alkstore_merge_task_period(id, queue, task, period_s) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_merge_task_period_call INSTEAD OF INSERT ON __alkstore_merge_task_period
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT queue, task, NEW.period_s, iif(NEW.period_s, started_at / NEW.period_s * NEW.period_s, 0),
+    done, retried, failed, took_ms, waited_ms, took, waited
+  FROM __alkstore_task_activity WHERE id = NEW.id;
+  DELETE FROM __alkstore_task_activity WHERE id = NEW.id;
+  INSERT INTO __alkstore_free_task_name(queue, task) VALUES (NEW.queue, NEW.task);
+END;
+
+-- Moves a task's total to '(other)' if it is the task's only row.
+CREATE VIEW IF NOT EXISTS __alkstore_free_task_name(queue, task) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_free_task_name_call INSTEAD OF INSERT ON __alkstore_free_task_name
+WHEN NEW.task <> '(other)' AND NOT EXISTS (
+  SELECT 1 FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task AND period_s > 0)
+BEGIN
+  INSERT INTO __alkstore_add_task_period(queue, task, period_s, started_at, done, retried, failed, took_ms, waited_ms, took, waited)
+  SELECT queue, '(other)', 0, 0, done, retried, failed, took_ms, waited_ms, took, waited
+  FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task;
+  DELETE FROM __alkstore_task_activity WHERE id = (
+    SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task);
+END;
+
+-- alkstore_check_in: Reports a worker's status for the `alkstore_workers` and `alkstore_activity` views. Call it every
+-- 10 seconds for each queue that the worker serves, outside any job's transaction.
+--
+-- - `worker_id`, `queue`: the worker and the queue.
+-- - `handlers`: the number of jobs that the worker can run concurrently.
+-- - `busy`: the number of handlers that are running jobs of this queue. Default: 0.
+-- - `done`, `retried`, `failed`: the number of attempts with each outcome since the last check-in. Default: 0.
+-- - `waited`, `took`: histograms of those attempts' time from `run_at` to the claim, and time in the handler, as JSON
+--   arrays of at most 64 counts. Element n, starting at 1, counts the attempts that took less than 2^(n-1) ms and are
+--   not in an earlier element. Default: empty.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy, done, took)
+--   VALUES ('worker-1', 'emails', 8, 3, 21, '[0, 3, 18]');
+
+-- Changes: __alkstore_activity, __alkstore_worker, __alkstore_backlog_sample and __alkstore_task_activity.
+CREATE VIEW IF NOT EXISTS alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+-- A worker may check in for thousands of queues. Each INSERT has a single row of VALUES, because any other form would
+-- create a temporary table, which costs more than the rest of the call.
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.busy, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.done, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.retried, 0));
+  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.failed, 0));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]'));
+  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
+
+  INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog(queue, now)
+  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
+
+  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
+  VALUES (
+    (SELECT now / 60 * 60 FROM __alkstore_clock), NEW.queue,
+    NOT EXISTS (
+      SELECT 1 FROM __alkstore_worker
+      WHERE worker_id = NEW.worker_id AND queue = NEW.queue AND seen_at >= (SELECT now / 60 * 60 FROM __alkstore_clock)),
+    coalesce(NEW.done, 0), coalesce(NEW.retried, 0), coalesce(NEW.failed, 0), coalesce(NEW.waited, '[]'), coalesce(NEW.took, '[]'));
+
+  INSERT INTO __alkstore_worker(worker_id, queue, seen_at, handlers, busy)
+  VALUES (NEW.worker_id, NEW.queue, (SELECT now FROM __alkstore_clock), NEW.handlers, coalesce(NEW.busy, 0))
+  ON CONFLICT DO UPDATE SET seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy;
+END;
+
+-- Merges old activity into minute 0, and deletes workers that were last seen more than 60 seconds ago. Their rows are needed
+-- for that long, so that a worker is counted only once in each minute's `workers`. Finding them takes a scan of the table, so
+-- only the first check-in of each minute does it. That check-in also merges old task statistics and deletes old backlog samples.
+--
+-- The newest row of a worker that has not checked out stays for a day, for doctor's `silent worker`. Keeping it only while the
+-- worker has claims would take a scan of the jobs. iif() replaces NOT IN, which scans the whole list for each missing row value.
+CREATE VIEW IF NOT EXISTS __alkstore_prune_check_ins(now) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_prune_check_ins_call INSTEAD OF INSERT ON __alkstore_prune_check_ins
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60)
+  OR EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute > 0 AND minute < NEW.now - 86400)
+BEGIN
+  INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
+  SELECT 0, queue, 0, done, retried, failed, waited, took FROM __alkstore_past_activity;
+  DELETE FROM __alkstore_activity WHERE (minute, queue) IN (SELECT minute, queue FROM __alkstore_past_activity);
+  DELETE FROM __alkstore_worker
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60
+    AND iif((worker_id, queue, seen_at) IN (
+      SELECT worker_id, queue, max(seen_at) FROM __alkstore_worker WHERE handlers >= 0 AND seen_at >= NEW.now - 86400 GROUP BY 1), 0, 1);
+  INSERT INTO __alkstore_merge_tasks(now, n)
+  SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
+  INSERT INTO __alkstore_delete_sample(queue, sampled_at)
+  SELECT queue, sampled_at FROM __alkstore_backlog_sample INDEXED BY __alkstore_backlog_sample_age
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND sampled_at < NEW.now - 691200
+  LIMIT 1000;
+END;
+
+-- Raises AK003 unless `count` is a whole number from 0 to 2147483647.
+CREATE VIEW IF NOT EXISTS __alkstore_check_count(count) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_count_call INSTEAD OF INSERT ON __alkstore_check_count
+WHEN NEW.count IS NULL OR CAST(NEW.count AS INTEGER) IS NOT NEW.count OR CAST(NEW.count AS INTEGER) NOT BETWEEN 0 AND 2147483647
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: handlers, busy, done, retried, failed and histogram counts must be whole numbers from 0 to 2147483647');
+END;
+
+-- Raises AK003 unless `counts` is a JSON array of at most 64 valid counts.
+CREATE VIEW IF NOT EXISTS __alkstore_check_histogram(counts) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_histogram_call INSTEAD OF INSERT ON __alkstore_check_histogram
+WHEN NEW.counts IS NOT '[]'
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: waited and took must be JSON arrays of at most 64 numbers')
+  WHERE CASE
+    WHEN typeof(NEW.counts) <> 'text' OR NOT json_valid(NEW.counts) THEN true
+    ELSE json_type(NEW.counts) <> 'array' OR json_array_length(NEW.counts) > 64 END;
+  INSERT INTO __alkstore_check_count(count) SELECT iif(type = 'integer', value, NULL) FROM json_each(NEW.counts);
+END;
+
+-- The activity rows that are older than a day and are merged into minute 0 next. The limit of 100 keeps the first check-in
+-- after a long outage from holding the write lock for long.
+CREATE VIEW IF NOT EXISTS __alkstore_past_activity AS
+SELECT a.* FROM __alkstore_clock c CROSS JOIN __alkstore_activity a
+WHERE a.minute > 0 AND a.minute < c.now - 86400
+ORDER BY a.minute, a.queue
+LIMIT 100;
+
+-- Adds counts to the row of a minute and queue, creating the row if necessary. Histograms are added element by element.
+CREATE VIEW IF NOT EXISTS __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_activity_call INSTEAD OF INSERT ON __alkstore_add_activity
+BEGIN
+  INSERT INTO __alkstore_activity(minute, queue, workers, done, retried, failed, waited, took)
+  VALUES (NEW.minute, NEW.queue, 0, 0, 0, 0, '[]', '[]')
+  ON CONFLICT DO NOTHING;
+  UPDATE __alkstore_activity SET
+    workers = workers + NEW.workers,
+    done = done + NEW.done,
+    retried = retried + NEW.retried,
+    failed = failed + NEW.failed,
+    waited = iif(NEW.waited = '[]', waited, (
+      SELECT json_group_array(n) FROM (
+        SELECT sum(value) AS n FROM (
+          SELECT key, value FROM json_each(waited) UNION ALL SELECT key, value FROM json_each(NEW.waited))
+        GROUP BY key ORDER BY key))),
+    took = iif(NEW.took = '[]', took, (
+      SELECT json_group_array(n) FROM (
+        SELECT sum(value) AS n FROM (
+          SELECT key, value FROM json_each(took) UNION ALL SELECT key, value FROM json_each(NEW.took))
+        GROUP BY key ORDER BY key)))
+  WHERE minute = NEW.minute AND queue = NEW.queue
+    AND (NEW.workers OR NEW.done OR NEW.retried OR NEW.failed OR NEW.waited <> '[]' OR NEW.took <> '[]');
+END;
+
+-- alkstore_check_out: Removes the worker `worker_id` from the `alkstore_workers` view for all of its queues. Its counts
+-- remain in `alkstore_activity`.
+--
+-- With `RETURNING`, the statement returns a row if the worker was removed, and no row if it was not listed.
+--
+-- Errors: AK001 invalid_name.
+--
+-- Example:
+--   INSERT INTO alkstore_check_out(worker_id) VALUES ('worker-1') RETURNING worker_id;
+
+-- Changes: __alkstore_worker. The rows are marked instead of deleted, so that a worker that checks in again within the same
+-- minute is not counted twice in alkstore_activity.
+CREATE VIEW IF NOT EXISTS alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_out_call INSTEAD OF INSERT ON alkstore_check_out
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_workers WHERE worker_id = NEW.worker_id);
+  UPDATE __alkstore_worker SET handlers = NULL WHERE worker_id = NEW.worker_id;
+END;
+
+
+-- Erasure
+-- alkstore_purge_history: Deletes the recorded attempts, results and finished batches of `queue` and its tenants, whatever period
+-- they were written with. Repeat the call, in a new transaction each time, until `alkstore_deleted` shows `done`. Live
+-- and dead jobs are not affected. Make only one call per statement.
+--
+-- - `older_than_s`: delete the records that ended at least this many seconds ago. 0 deletes all of them.
+-- - `n`: the maximum number of records to delete. Default: 1000.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('emails', 86400)
+--   RETURNING (SELECT done FROM alkstore_deleted);
+
+-- Changes: __alkstore_attempt, __alkstore_ended_batch, __alkstore_status, __alkstore_child, __alkstore_deletion_scan and __alkstore_deleted.
+--
+-- No index lists all records by age, because every recorded attempt would pay for it. A step therefore reads a window of the indexes
+-- on (queue, prune_at), and the scan moves on when nothing in the window is old enough.
+
+-- Where an unfinished purge_history or erase_tenant continues. Losing a row only makes the scan start again.
+--
+--   name          The queue or the tenant.
+--   older_than_s  -1 for erase_tenant.
+--   queue         The queue that purge_history has reached.
+--   passed        The last prune_at, or the last job ID.
+CREATE TABLE IF NOT EXISTS __alkstore_deletion_scan (
+  name         TEXT NOT NULL,
+  older_than_s INTEGER NOT NULL,
+  queue        TEXT,
+  passed       INTEGER NOT NULL,
+  saved_at     INTEGER NOT NULL,
+  PRIMARY KEY (name, older_than_s)
+) WITHOUT ROWID;
+
+-- Result table of both calls, with at most one row. During a call, `done` stays 1 until the step has to stop. `detached` counts the
+-- children that erase_tenant has taken from their parents.
+CREATE TABLE IF NOT EXISTS __alkstore_deleted (
+  id       INTEGER PRIMARY KEY CHECK (id = 1),
+  deleted  INTEGER NOT NULL,
+  done     INTEGER NOT NULL,
+  detached INTEGER NOT NULL DEFAULT 0
+);
+
+-- alkstore_deleted: Shows the result of the most recent `alkstore_erase_tenant` or `alkstore_purge_history` in this
+-- database. Read it in the same transaction as that call.
+--
+-- - `deleted`: the number of records that the call deleted. It can be 0 although work remains, because a call reads a
+--   limited number of rows.
+-- - `done`: 1 if the call does not need to be repeated.
+--
+-- Example:
+--   SELECT deleted, done FROM alkstore_deleted;
+CREATE VIEW IF NOT EXISTS alkstore_deleted(deleted, done) AS
+SELECT coalesce(max(deleted), 0), coalesce(max(done), 1) FROM __alkstore_deleted;
+
+-- Starts a step. A position that is more than an hour old is dropped, because rows may have appeared behind it.
+CREATE VIEW IF NOT EXISTS __alkstore_start_deleting(n) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_start_deleting_call INSTEAD OF INSERT ON __alkstore_start_deleting
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 1 to 2147483647')
+  WHERE CAST(NEW.n AS INTEGER) IS NOT NEW.n OR CAST(NEW.n AS INTEGER) NOT BETWEEN 1 AND 2147483647;
+  DELETE FROM __alkstore_deleted WHERE id = 1;
+  DELETE FROM __alkstore_deletion_scan WHERE saved_at < (SELECT now FROM __alkstore_clock) - 3600;
+END;
+
+-- Counts deleted records, and stops the step when it has deleted `n`.
+CREATE VIEW IF NOT EXISTS __alkstore_count_deleted(records, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_count_deleted_call INSTEAD OF INSERT ON __alkstore_count_deleted
+BEGIN
+  INSERT INTO __alkstore_deleted(id, deleted, done) VALUES (1, NEW.records, NEW.records < NEW.n)
+  ON CONFLICT (id) DO UPDATE SET deleted = deleted + NEW.records, done = deleted + NEW.records < NEW.n;
+END;
+
+-- Saves the position after a finished window, and stops the step. `passed` is NULL after the last window.
+CREATE VIEW IF NOT EXISTS __alkstore_save_scan(name, older_than_s, queue, passed) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_save_scan_call INSTEAD OF INSERT ON __alkstore_save_scan
+WHEN NEW.passed IS NOT NULL AND (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_deletion_scan(name, older_than_s, queue, passed, saved_at)
+  VALUES (NEW.name, NEW.older_than_s, NEW.queue, NEW.passed, (SELECT now FROM __alkstore_clock))
+  ON CONFLICT (name, older_than_s) DO UPDATE SET queue = excluded.queue, passed = excluded.passed, saved_at = excluded.saved_at;
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, 0);
+END;
+
+-- Deletes and counts one attempt, finished batch or status record, unless the step has stopped.
+CREATE VIEW IF NOT EXISTS __alkstore_delete_record(attempt_row, batch_id, status_id, n) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_delete_record_call INSTEAD OF INSERT ON __alkstore_delete_record
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
+  DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
+  INSERT INTO __alkstore_forget_status(id) VALUES (NEW.status_id);
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
+END;
+
+CREATE VIEW IF NOT EXISTS alkstore_purge_history(queue, older_than_s, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+-- The queue and its tenants are two ranges of names (tenants.sql).
+CREATE TRIGGER IF NOT EXISTS __alkstore_purge_history_call INSTEAD OF INSERT ON alkstore_purge_history
+BEGIN
+  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s is required') WHERE NEW.older_than_s IS NULL;
+  SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s must be a whole number from 0 to 2147483647')
+  WHERE CAST(NEW.older_than_s AS INTEGER) IS NOT NEW.older_than_s OR CAST(NEW.older_than_s AS INTEGER) NOT BETWEEN 0 AND 2147483647;
+  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_purge_range(name, older_than_s, n, queue, passed, bound)
+  SELECT NEW.queue, CAST(NEW.older_than_s AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000),
+    iif(s.queue >= r.start, s.queue, r.start), iif(s.queue >= r.start, s.passed, -1 << 62), r.bound
+  FROM (
+    SELECT NEW.queue AS start, NEW.queue || char(1) AS bound
+    UNION ALL
+    SELECT NEW.queue || '/tenant=', NEW.queue || '/tenant>' WHERE NOT instr(NEW.queue, '/tenant=') AND NEW.queue NOT GLOB '__alkstore_*') r
+  LEFT JOIN __alkstore_deletion_scan s ON s.name = NEW.queue AND s.older_than_s = CAST(NEW.older_than_s AS INTEGER)
+  ORDER BY r.start;
+  DELETE FROM __alkstore_deletion_scan
+  WHERE name = NEW.queue AND older_than_s = CAST(NEW.older_than_s AS INTEGER) AND (SELECT done FROM alkstore_deleted);
+END;
+
+-- Finds the end of the window that starts after (queue, passed).
+CREATE VIEW IF NOT EXISTS __alkstore_purge_range(name, older_than_s, n, queue, passed, bound) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_purge_range_call INSTEAD OF INSERT ON __alkstore_purge_range
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_purge_window(name, older_than_s, n, queue, passed, last_queue, edge)
+  SELECT NEW.name, NEW.older_than_s, NEW.n, NEW.queue, NEW.passed, coalesce(max(queue), NEW.bound), max(prune_at)
+  FROM (
+    SELECT queue, prune_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
+    UNION ALL
+    SELECT queue, prune_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
+    UNION ALL
+    SELECT queue, prune_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound AND prune_at IS NOT NULL
+    ORDER BY 1, 2 LIMIT 1 OFFSET 20 * max(NEW.n, 100) - 1);
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_purge_window(name, older_than_s, n, queue, passed, last_queue, edge) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
+BEGIN
+  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, status_id, n)
+  SELECT attempt_row, batch_id, status_id, NEW.n
+  FROM (
+    SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS status_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+    UNION ALL
+    SELECT NULL, id, NULL, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+    UNION ALL
+    SELECT NULL, NULL, id, ended_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
+    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+      AND prune_at IS NOT NULL)
+  WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s
+  LIMIT NEW.n;
+  INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
+END;
+
+-- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the effect of
+-- `alkstore_set_result` and `alkstore_ack`. The queue must record history.
+--
+-- - `queue`, `job_id`, `attempt`: the values that the claim returned.
+-- - `result`, `error`: the same as in `alkstore_set_result`.
+--
+-- With `RETURNING`, the statement returns a row for each job that was acked. The other claims are no longer valid.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_ack_with_results(queue, job_id, attempt, result) VALUES ('emails', 1, 1, '{"sent": 90}') RETURNING job_id;
+
+-- Changes: the tables that set_result and ack change.
+CREATE VIEW IF NOT EXISTS alkstore_ack_with_results AS SELECT * FROM alkstore_set_result;
+
+-- The claim is checked here too, because RAISE(IGNORE) in a nested call would not remove the row from RETURNING.
+CREATE TRIGGER IF NOT EXISTS __alkstore_ack_with_results_call INSTEAD OF INSERT ON alkstore_ack_with_results
+BEGIN
+  INSERT INTO alkstore_set_result VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
+  INSERT INTO alkstore_ack VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+END;
+
+-- alkstore_erase_tenant: Deletes the schedules, live and dead jobs, history, limits, settings and pauses of `tenant` in
+-- every queue, and the notices about its jobs. Repeat the call, in a new transaction each time, until `alkstore_deleted`
+-- shows `done`. It records no history and sends no notices. A running handler is not interrupted, but its claim becomes
+-- invalid. Make only one call per statement.
+--
+-- - `tenant`: the text after `/tenant=` in the names of its queues.
+-- - `n`: the maximum number of records to delete. Default: 1000.
+--
+-- Errors: AK001 invalid_name, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_erase_tenant(tenant) VALUES ('acme') RETURNING (SELECT done FROM alkstore_deleted);
+
+-- Changes: every table that has a queue name, the other tables of jobs and schedules, and __alkstore_deleted.
+--
+-- No index finds a tenant in every queue, the notices about its jobs, or its ended children in the batches of others. Such indexes
+-- would slow down every job. The steps therefore read all job tables together in ID order, and save their position
+-- (purge_history.sql). A job keeps its ID when it is acked, dies or is revived. The order also puts a parent before its children,
+-- and a job before the notice of its death.
+--
+-- A step reads a window of 20 * max(n, 100) rows of each job table. The schedules are read in full in the first and last windows,
+-- and the tables of __alkstore_erase_settings after the last.
+--
+-- `suffix` is `/tenant=<tenant>`. It is compared with a name from its first `/tenant=` on. An outbox has no tenants.
+CREATE VIEW IF NOT EXISTS alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_tenant_call INSTEAD OF INSERT ON alkstore_erase_tenant
+BEGIN
+  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('tenant', NEW.tenant);
+  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_erase_after(suffix, n, passed)
+  VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000),
+    coalesce((SELECT passed FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1), -9223372036854775807));
+  INSERT INTO __alkstore_erase_settings(suffix, n) VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000));
+  DELETE FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1 AND (SELECT done FROM alkstore_deleted);
+END;
+
+-- Finds the end of the window that starts after the ID `passed`. `edge` is NULL for the last window.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_after(suffix, n, passed) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_after_call INSTEAD OF INSERT ON __alkstore_erase_after
+BEGIN
+  INSERT INTO __alkstore_erase_window(suffix, n, passed, edge, last_id)
+  SELECT NEW.suffix, NEW.n, NEW.passed, min(id), coalesce(min(id), 9223372036854775807)
+  FROM (
+    SELECT (SELECT id FROM __alkstore_job_2 WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100)) AS id
+    UNION ALL SELECT (SELECT id FROM __alkstore_dead_job WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_ended_batch WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_status WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (SELECT id FROM __alkstore_child WHERE id > NEW.passed ORDER BY id LIMIT 1 OFFSET 20 * max(NEW.n, 100))
+    UNION ALL SELECT (
+      SELECT job_id FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job
+      WHERE job_id > NEW.passed ORDER BY job_id LIMIT 1 OFFSET 20 * max(NEW.n, 100)));
+END;
+
+-- Notices are recognized by their payload, because the history does not mark them and clients can forward them. A job with a
+-- large payload is a notice only if the database sent it.
+--
+-- An erased child keeps its row without the tenant's name, so that its parent does not count it as a success. The children of
+-- an erased parent lose the key parent_queue, which the Python package appends to a task's payload.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_window(suffix, n, passed, edge, last_id) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_window_call INSTEAD OF INSERT ON __alkstore_erase_window
+BEGIN
+  INSERT INTO __alkstore_erase_setting(kind, name, n)
+  SELECT 'schedule', name, NEW.n FROM __alkstore_schedule_2 WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix
+  LIMIT iif(NEW.passed = -9223372036854775807 OR NEW.edge IS NULL, NEW.n, 0);
+  INSERT INTO __alkstore_erase_job(id, n, suffix)
+  SELECT DISTINCT id, NEW.n, NEW.suffix
+  FROM (
+    SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, queue, NULL FROM __alkstore_status NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT id, NULL, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = o.id)
+    FROM __alkstore_notice o WHERE id > NEW.passed AND id <= NEW.last_id
+    UNION ALL SELECT job_id, queue, payload
+    FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id > NEW.passed AND job_id <= NEW.last_id)
+  WHERE CASE
+    WHEN substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*' THEN 1
+    WHEN payload GLOB '{"queue":"*' AND length(CAST(payload AS BLOB)) <= 400000 THEN CASE
+      WHEN substr(json_extract(payload, '$.queue'), instr(json_extract(payload, '$.queue'), '/tenant=')) = NEW.suffix THEN
+        payload GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}' AND payload NOT GLOB '{"queue":"__alkstore_*'
+        AND payload = json(payload) AND json_remove(payload, '$.queue', '$.job_id', '$.last_error', '$.died_at') = '{}'
+        AND json_type(payload, '$.job_id') IS 'integer' AND json_type(payload, '$.died_at') IS 'integer'
+    END
+  END
+  ORDER BY id LIMIT NEW.n;
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  UPDATE __alkstore_child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)
+  WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_rewrite(id, payload)
+  SELECT id, json_remove(payload, '$.parent_queue')
+  FROM (
+    SELECT *, iif(payload GLOB '{"task":*, "parent_queue": "*"}', json_extract(payload, '$.parent_queue'), '') AS queue
+    FROM (
+      SELECT id, payload FROM __alkstore_job_2 UNION ALL SELECT id, payload FROM __alkstore_dead_job
+      UNION ALL SELECT id, payload FROM __alkstore_payload UNION ALL SELECT job_id, payload FROM __alkstore_attempt))
+  WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_save_scan(name, older_than_s, passed) VALUES (substr(NEW.suffix, 9), -1, NEW.edge);
+END;
+
+-- Replaces the payload of the job `id`, wherever it is stored.
+CREATE VIEW IF NOT EXISTS __alkstore_rewrite(id, payload) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_rewrite_call INSTEAD OF INSERT ON __alkstore_rewrite
+BEGIN
+  UPDATE __alkstore_job_2 SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_dead_job SET payload = NEW.payload WHERE id = NEW.id AND payload NOTNULL;
+  UPDATE __alkstore_payload SET payload = NEW.payload WHERE id = NEW.id;
+  UPDATE __alkstore_attempt SET payload = NEW.payload WHERE job_id = NEW.id AND payload NOTNULL;
+END;
+
+-- Deletes a job and its records. Only the job or its last attempt has the payload that identifies a notice, so the other records
+-- go first. So do the later jobs of its serial_key, newest first, or a worker could run one without its predecessor. The scan deletes
+-- their records when it reaches them.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_job(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_job_call INSTEAD OF INSERT ON __alkstore_erase_job
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_delete_record(status_id, n) SELECT id, NEW.n FROM __alkstore_status WHERE id = NEW.id AND state IS NOT NULL;
+  INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
+  INSERT INTO __alkstore_delete_record(attempt_row, n)
+  SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
+  INSERT INTO __alkstore_erase_batch(id, n, suffix)
+  SELECT id, NEW.n, NEW.suffix FROM __alkstore_key INDEXED BY __alkstore_key_serial
+  WHERE id > NEW.id AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id)
+    AND queue = (SELECT queue FROM __alkstore_key WHERE id = NEW.id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix
+      AND queue NOT GLOB '__alkstore_*')
+  ORDER BY id DESC LIMIT NEW.n;
+  INSERT INTO __alkstore_erase_batch(id, n) VALUES (NEW.id, NEW.n);
+END;
+
+-- Deletes the job `id` and its batch, if any, without a record. If there are too many children to detach in this step, it stops the
+-- step, and the mark keeps the parent from starting. The key is deleted before the job, as in cancel.sql, and after the status record,
+-- which its trigger would keep.
+--
+-- `suffix` is given for a job that is ahead of the scan. If its parent will be erased too, a mark keeps that from starting meanwhile.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_batch(id, n, suffix) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_batch_call INSTEAD OF INSERT ON __alkstore_erase_batch
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_mark_batch(id)
+  SELECT id FROM (
+    SELECT id, queue, iif(id IN (SELECT id FROM __alkstore_notice),
+      json_extract(coalesce((SELECT payload FROM __alkstore_payload WHERE id = j.id), payload), '$.queue'), '') AS about
+    FROM __alkstore_job_2 j WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id AND NEW.suffix IS NOT NULL))
+  WHERE NEW.suffix IN (substr(queue, instr(queue, '/tenant=')), substr(about, instr(about, '/tenant='))) AND about NOT GLOB '__alkstore_*';
+  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, NEW.n);
+  UPDATE __alkstore_deleted SET detached = detached + (
+    SELECT count(*) FROM (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100)));
+  UPDATE __alkstore_deleted SET done = detached < 20 * max(NEW.n, 100);
+  INSERT INTO __alkstore_forget_child(id)
+  SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100);
+  SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
+  DELETE FROM __alkstore_batch WHERE id = NEW.id;
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
+  INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
+  DELETE FROM __alkstore_status WHERE id = NEW.id;
+  INSERT INTO __alkstore_discard(id) VALUES (NEW.id);
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+END;
+
+-- Deletes the rest, once all jobs are gone. Only the tenant's own limits, settings and pauses are counted.
+CREATE VIEW IF NOT EXISTS __alkstore_erase_settings(suffix, n) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_settings_call INSTEAD OF INSERT ON __alkstore_erase_settings
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_worker WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_activity WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_fired WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  DELETE FROM __alkstore_sweep_mark WHERE tenant = substr(NEW.suffix, 9);
+  DELETE FROM __alkstore_deletion_scan WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
+  INSERT INTO __alkstore_erase_setting(kind, name, n)
+  SELECT kind, queue, NEW.n
+  FROM (
+    SELECT 'limit' AS kind, queue FROM __alkstore_queue_limit
+    UNION ALL SELECT 'setting', queue FROM __alkstore_queue_setting
+    UNION ALL SELECT 'pause', queue FROM __alkstore_paused_queue)
+  WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*'
+  ORDER BY kind = 'pause', kind, queue;
+  INSERT INTO alkstore_set_dead_notice(queue)
+  SELECT queue FROM __alkstore_queue_setting
+  WHERE substr(notice_queue, instr(notice_queue, '/tenant=')) = NEW.suffix AND (SELECT done FROM alkstore_deleted);
+END;
+
+CREATE VIEW IF NOT EXISTS __alkstore_erase_setting(kind, name, n) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_erase_setting_call INSTEAD OF INSERT ON __alkstore_erase_setting
+WHEN (SELECT done FROM alkstore_deleted)
+BEGIN
+  INSERT INTO __alkstore_count_deleted(records, n)
+  VALUES (NEW.kind <> 'limit' OR NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.name), NEW.n);
+  INSERT INTO alkstore_unschedule(name) SELECT NEW.name WHERE NEW.kind = 'schedule';
+  INSERT INTO __alkstore_store_limit(queue) SELECT NEW.name WHERE NEW.kind = 'limit';
+  DELETE FROM __alkstore_queue_setting WHERE queue = NEW.name AND NEW.kind = 'setting';
+  DELETE FROM __alkstore_paused_queue WHERE queue = NEW.name AND NEW.kind = 'pause';
+END;
+
+
+-- Monitoring views
+-- alkstore_dead_jobs: Lists the dead-letter queue: the jobs that will not run again unless you retry them with
+-- `alkstore_revive`. Use `alkstore_discard` to delete them. The view has the same columns as `alkstore_jobs`;
+-- `last_error` and `died_at` show why and when each job died.
+-- `queue` is the full name, so use `alkstore_dead_job_details` to select a queue together with its tenants.
+--
+-- Example:
+--   SELECT queue, job_id, last_error FROM alkstore_dead_jobs ORDER BY died_at DESC LIMIT 10;
+CREATE VIEW IF NOT EXISTS alkstore_dead_jobs AS
+SELECT
+  j.id AS job_id, j.queue, 'dead' AS state,
+  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
+  j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
+  j.last_error, j.died_at, j.released, 'dead' AS condition,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM __alkstore_dead_job j;
+
+-- alkstore_jobs: Lists every pending, processing and dead job. Acked and cancelled jobs are deleted and do not appear.
+-- `queue` is the full name, so use `alkstore_live_job_details` to select a queue together with its tenants.
+--
+-- - `job_id`, `queue`, `payload`: the job's ID, queue name and JSON.
+-- - `state`: `pending`, `processing` or `dead`. A job whose lease has expired stays `processing` until the next claim.
+-- - `condition`: the state at the current time. One of `ready`, `delayed`, `waiting` (for its children, or behind
+--   another job with its `serial_key`), `processing`, `lapsed` (the lease expired, so the job can be claimed), `expired` (past `expires_at`
+--   and not yet swept) or `dead`.
+-- - `priority`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`, `unique_key`,
+--   `serial_key`: the job's options; see `alkstore_enqueue`.
+-- - `attempts`, `released`: the number of claims so far, and how many of them do not count toward `max_attempts`.
+-- - `created_at`, `run_at`, `expires_at`: when the job was enqueued, is due and expires.
+-- - `worker_id`, `claimed_at`, `claim_expires_at`: the worker that holds the lease, and when the lease started and
+--   expires.
+-- - `retry_error`: the last error given to `alkstore_retry`.
+-- - `last_error`, `died_at`: why and when the job moved to the dead-letter queue. NULL for other jobs.
+--
+-- Example:
+--   SELECT condition, attempts, retry_error FROM alkstore_jobs WHERE job_id = 1;
+
+-- SQLite flattens a UNION ALL view into the outer query only if each column has the same affinity in both halves. Otherwise it
+-- would compute every column, including the payloads, for any query. The casts of NULL add an affinity in the first half, and
+-- the unary plus signs remove one in the second.
+CREATE VIEW IF NOT EXISTS alkstore_jobs AS
+SELECT
+  j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state,
+  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
+  j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.claim_expires_at, j.retry_error,
+  CAST(NULL AS TEXT) AS last_error, CAST(NULL AS INTEGER) AS died_at, j.released,
+  CASE
+    WHEN j.expires_at < c.now THEN 'expired'
+    WHEN j.ready = 2 THEN 'waiting'
+    WHEN j.claim_expires_at IS NULL AND (j.run_at <= c.now OR j.due_at <= c.now) THEN 'ready'
+    WHEN j.claim_expires_at IS NULL THEN 'delayed'
+    WHEN j.claim_expires_at >= c.now THEN 'processing'
+    ELSE 'lapsed'
+  END AS condition,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
+UNION ALL
+SELECT
+  job_id, queue, +state, +payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, worker_id, created_at, run_at, expires_at, claimed_at, claim_expires_at, retry_error, last_error,
+  died_at, released, +condition, unique_key, serial_key
+FROM alkstore_dead_jobs;
+
+-- alkstore_batches: Lists the jobs that were given a child, with the counts of their direct children. If the parent's
+-- queue records history, the final counts stay for its `keep_s` after the parent is acked or cancelled.
+--
+-- - `job_id`, `queue`: the parent.
+-- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
+--   history, also `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
+-- - `total`: the number of children, which is the sum of the next four columns.
+-- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
+-- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
+--
+-- Example:
+--   SELECT state, total, remaining, dead FROM alkstore_batches WHERE queue = 'emails' AND job_id = 1;
+
+-- jobs.sql explains the cast and the unary plus signs.
+CREATE VIEW IF NOT EXISTS alkstore_batches(job_id, queue, state, total, remaining, succeeded, dead, cancelled, created_at, ended_at) AS
+SELECT
+  id, queue, +(SELECT s.state FROM __alkstore_batch_state s WHERE s.id = b.id), total, +remaining,
+  total - remaining - dead - cancelled, +dead, +cancelled, created_at, CAST(NULL AS INTEGER)
+FROM __alkstore_batch_counts b
+UNION ALL
+SELECT id, queue, +state, total, +remaining, total - remaining - dead - cancelled, +dead, +cancelled, created_at, ended_at
+FROM __alkstore_ended_batch;
+
+-- alkstore_parents: Shows the parent of each child that has not been acked, while that parent is live or dead. A worker
+-- can pass it to `alkstore_add_children` to add jobs to its own job's batch.
+--
+-- - `queue`, `job_id`: the child.
+-- - `parent_queue`, `parent_id`: the parent.
+-- - `state`: the state of the batch, as in `alkstore_batches`.
+--
+-- Example:
+--   SELECT parent_queue, parent_id, state FROM alkstore_parents WHERE queue = 'parts' AND job_id = 2;
+CREATE VIEW IF NOT EXISTS alkstore_parents(queue, job_id, parent_queue, parent_id, state) AS
+SELECT
+  c.queue, c.id, (SELECT b.queue FROM __alkstore_batch b WHERE b.id = c.parent_id), c.parent_id,
+  (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
+FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
+
+-- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. A job that was acked or cancelled
+-- has a row only while its queue keeps history. Without a row the job is unknown: it may have ended, been discarded, or
+-- never have existed.
+--
+-- - `job_id`, `queue`: the job.
+-- - `state`: `waiting` (pending, or its lease has expired), `running`, `dead`, `succeeded` or `cancelled`.
+-- - `attempts`: the latest attempt number.
+-- - `created_at`, `run_at`: when the job was enqueued and was due. `created_at` can be NULL after an ack or a cancel.
+-- - `started_at`, `ended_at`: when the current or final claim was made (NULL while pending), and when the job ended.
+-- - `error`: the latest stored error, which can be that of an earlier attempt.
+-- - `progress`: the JSON given to `alkstore_set_progress`.
+-- - `result`, `result_error`: the values that the acked attempt gave to `alkstore_set_result`.
+-- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: the job's row in `alkstore_batches`, or NULL.
+--
+-- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all jobs,
+-- for example if the tables were almost empty at the last `ANALYZE`.
+--
+-- Example:
+--   SELECT state, progress, result, error FROM alkstore_status WHERE job_id = 1;
+
+-- Each column has the same affinity in all four parts, so that SQLite flattens the view (see jobs.sql). The unary plus signs also
+-- keep a filter on the queue from choosing an index.
+CREATE VIEW IF NOT EXISTS alkstore_status AS
+SELECT
+  s.job_id, s.queue, s.state, s.attempts, s.created_at, s.run_at, s.started_at, s.ended_at,
+  coalesce(s.error, (
+    SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
+    WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS error,
+  (SELECT r.progress FROM __alkstore_status r WHERE r.id = s.job_id) AS progress,
+  (SELECT r.result FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
+  (SELECT r.result_error FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
+  (SELECT b.state FROM alkstore_batches b WHERE b.job_id = s.job_id) AS batch_state,
+  (SELECT b.total FROM alkstore_batches b WHERE b.job_id = s.job_id) AS total,
+  (SELECT b.remaining FROM alkstore_batches b WHERE b.job_id = s.job_id) AS remaining,
+  (SELECT b.succeeded FROM alkstore_batches b WHERE b.job_id = s.job_id) AS succeeded,
+  (SELECT b.dead FROM alkstore_batches b WHERE b.job_id = s.job_id) AS dead,
+  (SELECT b.cancelled FROM alkstore_batches b WHERE b.job_id = s.job_id) AS cancelled
+FROM (
+  SELECT
+    id AS job_id, +queue AS queue, iif(claim_expires_at >= (SELECT now FROM __alkstore_clock), 'running', 'waiting') AS state,
+    attempts, created_at, run_at, claimed_at AS started_at, CAST(NULL AS INTEGER) AS ended_at, retry_error AS error
+  FROM __alkstore_job_2
+  UNION ALL
+  SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
+  UNION ALL
+  SELECT id, +queue, +state, attempts, CAST(nullif(created_at, 0) AS INTEGER), run_at, started_at, ended_at, CAST(NULL AS TEXT)
+  FROM __alkstore_status WHERE state IS NOT NULL
+  UNION ALL
+  SELECT
+    job_id, +queue, iif(outcome = 'done', 'succeeded', 'cancelled'), attempt, CAST(NULL AS INTEGER), run_at, claimed_at, ended_at, error
+  FROM __alkstore_attempt f INDEXED BY __alkstore_attempt_job
+  WHERE outcome IN ('done', 'cancelled') AND NOT EXISTS (SELECT 1 FROM __alkstore_status r WHERE r.id = f.job_id)) s;
+
+-- alkstore_child_results: Lists the kept results of the acked direct children of a parent that is in `alkstore_batches`.
+-- Filter it by `parent_id`. A child with neither a result nor a result error is not listed. While the parent is live or
+-- dead, sweeps keep the results, and a child whose result was deleted anyway has a `result_error`.
+--
+-- - `parent_queue`, `parent_id`: the parent.
+-- - `job_id`, `queue`: the child.
+-- - `result`, `result_error`: the values that the child gave to `alkstore_set_result`.
+--
+-- Example:
+--   SELECT job_id, result FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+
+-- The parent's queue is looked up and not stored with the child, where it would outlast the erasure of the parent's tenant.
+CREATE VIEW IF NOT EXISTS alkstore_child_results AS
+SELECT
+  (SELECT b.queue FROM alkstore_batches b WHERE b.job_id = r.parent_id) AS parent_queue, r.parent_id, r.id AS job_id, r.queue,
+  r.result, r.result_error
+FROM (
+  SELECT parent_id, id, queue, CAST(NULL AS TEXT) AS result,
+    CAST('the result is missing: its history was deleted or turned off' AS TEXT) AS result_error
+  FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE outcome = 'lost'
+  UNION ALL
+  SELECT parent_id, id, queue, result, result_error FROM __alkstore_status INDEXED BY __alkstore_status_parent WHERE parent_id IS NOT NULL) r
+WHERE parent_queue IS NOT NULL;
+
+-- The __alkstore_jobs_by_* views list job IDs in the order of an index, so that the dashboard and the CLI can read one page of
+-- jobs without reading the rest. alkstore_jobs cannot do that, because its condition column is computed.
+-- python/alkstore/ops/job_order.py explains how they are combined.
+--
+-- The views are private, but the Python package of an earlier release reads them, so keep their names and columns.
+
+-- The ready index, by (queue, priority DESC, run_at, job_id). A claimed job in this index has lapsed.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_claim AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1;
+
+-- The due index, by (queue, due_at, job_id).
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_due AS
+SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed, due_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0;
+
+-- By (queue, ready, expires_at, job_id).
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_expiry AS
+SELECT queue, id AS job_id, ready, expires_at
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL;
+
+-- By (queue, serial_key, job_id).
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_serial_key AS
+SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked,
+  iif(k.serial_key GLOB 'debounce=*', (SELECT j.expires_at FROM __alkstore_job_2 j WHERE j.id = k.id), NULL) AS expires_at
+FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL;
+
+-- Dead jobs, by (died_at, job_id) and by (queue, died_at, job_id). The conditions are those of the indexes.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_death AS
+SELECT id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_died WHERE attempts >= 0;
+
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_queue_death AS
+SELECT queue, id AS job_id, died_at FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0;
+
+-- __alkstore_jobs_by_error gives each dead job the text by which it is grouped: the first line of its error, with "..." for the
+-- parts that vary between jobs. Doctor reads it, and so does the dashboard, so keep its name and columns.
+--
+-- These parts are replaced, in this order:
+--
+-- 1. URLs, without the punctuation that ends a sentence. requests and urllib3 report only a path, after "url: ".
+-- 2. Email addresses.
+-- 3. Times of day and IDs. An ID has at least four hexadecimal digits or hyphens, including a decimal digit, so an HTTP status stays.
+--
+-- Addresses are replaced in the first 4,000 characters, so that their lengths do not decide where the text is cut to 200.
+--
+-- The letters are Latin, Greek and Cyrillic. Scripts without spaces are left out, because an address would then include the sentence
+-- around it. char(63) is a question mark, which some migration tools would take for a placeholder.
+--
+-- SQLite has no regular expressions, so `step` is a state machine that matches what the patterns of the PostgreSQL view match. It moves
+-- the text from `rest` to `done`, once for each kind of part:
+--
+-- - "find" splits `rest` at the next ://, @ or digit. `head` is the text before that.
+-- - "measure" leaves in `head` only what may belong to the part, and sets `tail` to the start of `rest` that may.
+-- - "replace" replaces `head` and `tail`, or keeps the text if it is not such a part.
+--
+-- Each round consumes at least one character, even in invalid UTF-8, where substr and instr count characters differently.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_error AS
+WITH RECURSIVE
+code(n) AS (SELECT 192 UNION ALL SELECT n + 1 FROM code WHERE n < 1327),
+other(letters) AS MATERIALIZED (SELECT group_concat(char(n), '') FROM code)
+SELECT queue, job_id, died_at, CASE
+-- The state machine is slow, so it is skipped for a line that has nothing to replace.
+WHEN NOT (line GLOB '*[@/]*' OR line GLOB '*[0-9]*' AND (line GLOB '*[0-9]:*' OR line GLOB '*' || four_hex)) THEN substr(line, 1, 200)
+ELSE (
+  WITH RECURSIVE step(state, done, head, tail, rest) AS (
+    SELECT 'find url', '', NULL, NULL, replace(line, 'url: /', 'url: x:///') WHERE line GLOB '*[@/]*'
+    UNION ALL
+    SELECT 'find number', '', NULL, NULL, substr(line, 1, 200) WHERE line NOT GLOB '*[@/]*'
+    UNION ALL
+    SELECT 'measure url', done, substr(rest, 1, instr(rest, '://') - 1), NULL, substr(rest, instr(rest, '://') + 3)
+    FROM step WHERE state = 'find url' AND instr(rest, '://')
+    UNION ALL
+    SELECT
+      'replace url', done || rtrim(head, alnum), substr(head, length(rtrim(head, alnum)) + 1),
+      rtrim(
+        substr(rest, 1, length(rest) - length(ltrim(rest, alnum || '/#$&*+=@_~%-[]().,:;!' || char(63) || (SELECT letters FROM other)))),
+        '[]().,:;!' || char(63)),
+      rest
+    FROM step WHERE state = 'measure url'
+    UNION ALL
+    SELECT
+      'find url', done || iif(head <> '' AND tail <> '', '...', head || '://'), NULL, NULL,
+      iif(head <> '', substr(rest, length(tail) + 1), rest)
+    FROM step WHERE state = 'replace url'
+    UNION ALL
+    SELECT 'find email', '', NULL, NULL, done || rest FROM step WHERE state = 'find url' AND NOT instr(rest, '://')
+    UNION ALL
+    SELECT 'measure email', done, substr(rest, 1, instr(rest, '@') - 1), NULL, substr(rest, instr(rest, '@') + 1)
+    FROM step WHERE state = 'find email' AND instr(rest, '@') AND length(done) < 200
+    UNION ALL
+    -- Here `done` keeps the mailbox, to avoid a second slow trim. `tail` is NULL unless it is a domain.
+    SELECT
+      'replace email', done || head,
+      ltrim(substr(head, length(rtrim(head, alnum || '._+''-' || (SELECT letters FROM other))) + 1), ''''),
+      (SELECT domain FROM (
+         SELECT rtrim(substr(rest, 1, length(rest) - length(ltrim(rest, alnum || '.-' || (SELECT letters FROM other)))), '.') AS domain)
+       WHERE domain GLOB '*.[^0-9.-][^.]*'),
+      rest
+    FROM step WHERE state = 'measure email'
+    UNION ALL
+    SELECT
+      'find email', iif(head <> '' AND tail <> '', substr(done, 1, length(done) - length(head)) || '...', done || '@'), NULL, NULL,
+      iif(head <> '' AND tail <> '', substr(rest, length(tail) + 1), rest)
+    FROM step WHERE state = 'replace email'
+    UNION ALL
+    SELECT 'find number', '', NULL, NULL, substr(done || rest, 1, 200)
+    FROM step WHERE state = 'find email' AND NOT (instr(rest, '@') AND length(done) < 200)
+    UNION ALL
+    -- Here `rest` still includes `head`.
+    SELECT
+      'measure number', done,
+      substr(rest, 1, instr(
+        replace(replace(replace(replace(replace(replace(replace(replace(replace(
+          rest, '1', '0'), '2', '0'), '3', '0'), '4', '0'), '5', '0'), '6', '0'), '7', '0'), '8', '0'), '9', '0'), '0') - 1),
+      NULL, rest
+    FROM step WHERE state = 'find number' AND rest GLOB '*[0-9]*'
+    UNION ALL
+    -- `tail` is a time if it has a colon, and otherwise only digits.
+    SELECT
+      'replace number', done || rtrim(head, 'abcdefABCDEF-'), substr(head, length(rtrim(head, 'abcdefABCDEF-')) + 1),
+      rtrim(substr(rest, length(head) + 1, length(rest) - length(head) - length(ltrim(substr(rest, length(head) + 1), '0123456789:'))), ':'),
+      substr(rest, length(head) + 1)
+    FROM step WHERE state = 'measure number'
+    UNION ALL
+    -- The match that starts first wins, and then the longer one.
+    SELECT
+      'find number',
+      done || CASE
+        WHEN head || rest GLOB four_hex AND (head <> '' OR NOT instr(tail, ':')) THEN '...'
+        WHEN instr(tail, ':') THEN head || '...'
+        ELSE head || tail
+      END,
+      NULL, NULL,
+      iif(
+        head || rest GLOB four_hex AND (head <> '' OR NOT instr(tail, ':')),
+        ltrim(substr(rest, 2), '0123456789abcdefABCDEF-'), substr(rest, max(1, length(tail)) + 1))
+    FROM step WHERE state = 'replace number')
+  SELECT done || rest FROM step WHERE state = 'find number' AND rest NOT GLOB '*[0-9]*')
+END AS error_group
+FROM (
+  SELECT
+    queue, id AS job_id, died_at,
+    -- The line break is found in bytes, because instr and substr count characters differently in invalid UTF-8.
+    substr(CAST(substr(CAST(last_error || char(10) AS blob), 1, instr(CAST(last_error || char(10) AS blob), x'0a') - 1) AS text), 1, 4000)
+      AS line,
+    'abcdefghijklmnopqrstuvwxyz0123456789ABCDEFGHIJKLMNOPQRSTUVWXYZ' AS alnum,
+    '[0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-][0-9a-fA-F-]*' AS four_hex
+  FROM __alkstore_dead_job);
+
+-- These views list jobs with their base queue, tenant and task.
+--
+-- No index contains the base queue, so each view takes it from __alkstore_queue_spans. That is a skip scan of the indexes with one
+-- row for each queue's own jobs, and one for all its tenants, whose names are adjacent (tenants/tenants.sql). A filter on `queue`
+-- selects spans, and only their jobs, with names from `low` to below `high`, are read.
+--
+-- No index contains all live jobs either (queue/tables.sql). A job that is in neither the ready nor the due index has an
+-- expiry, a serial_key or a batch.
+--
+-- json_valid guards against a payload that is nested too deeply for this version of SQLite. The GLOB leaves out a task name with
+-- an unpaired surrogate, which drivers cannot decode, and which GLOB reads as the character 65533.
+
+-- Names are cut in bytes, because instr and substr count characters differently in invalid UTF-8, and the scan would not end.
+CREATE VIEW IF NOT EXISTS __alkstore_queue_spans(base, low, high) AS
+WITH RECURSIVE bound(low, high) AS (
+  SELECT NULL, ''
+  UNION ALL
+  SELECT high, (
+    SELECT max(name || char(1), iif(
+      instr(name, '/tenant='), substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
+    FROM (
+      SELECT min(queue) AS name FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NOT NULL AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_key INDEXED BY __alkstore_key_serial WHERE serial_key IS NOT NULL AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_batch INDEXED BY __alkstore_batch_queue WHERE queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_dead_job INDEXED BY __alkstore_dead_job_queue_died WHERE max_attempts >= 0 AND queue >= high
+      UNION ALL SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue >= high)
+    ORDER BY name NULLS LAST LIMIT 1)
+  FROM bound WHERE high IS NOT NULL
+)
+SELECT CAST(substr(high, 1, length(high) - iif(substr(high, -1) = '>', 8, 1)) AS TEXT), low, high FROM bound WHERE low < high;
+
+-- alkstore_live_job_details: Lists the pending and processing jobs by base queue, tenant and task. A filter on `queue`
+-- uses indexes. To look up a job by its ID alone, use `alkstore_jobs`.
+--
+-- - `job_id`: the job's ID.
+-- - `queue`, `tenant`: the base queue, and the tenant or NULL.
+-- - `task`: the string under the payload's top-level key `task`, or NULL.
+-- - `full_queue`: the queue name that calls need, such as `emails/tenant=acme`.
+-- - `state`, `condition`, `payload`, `priority`, `attempts`, `released`, `max_attempts`, `worker_id`, `created_at`, `run_at`,
+--   `expires_at`, `claimed_at`, `claim_expires_at`, `retry_error`, `unique_key`, `serial_key`: the same as in `alkstore_jobs`.
+--
+-- Example:
+--   SELECT tenant, task, count(*) FROM alkstore_live_job_details WHERE queue = 'emails' GROUP BY tenant, task;
+CREATE VIEW IF NOT EXISTS alkstore_live_job_details AS
+WITH span AS MATERIALIZED (SELECT * FROM __alkstore_queue_spans)
+SELECT
+  s.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, iif(j.claim_expires_at IS NULL, 'pending', 'processing') AS state,
+  (SELECT l.condition FROM alkstore_jobs l WHERE l.job_id = j.id) AS condition,
+  coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at,
+  j.claim_expires_at, j.retry_error,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
+FROM (
+  SELECT s.base, i.id, 1 AS ready FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_ready
+  WHERE i.ready = 1 AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, 0 FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_due
+  WHERE i.ready = 0 AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, -1 FROM span s CROSS JOIN __alkstore_job_2 i INDEXED BY __alkstore_job_2_expires
+  WHERE i.expires_at IS NOT NULL AND i.queue >= s.low AND i.queue < s.high AND i.ready = -1
+  UNION ALL
+  SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_key i INDEXED BY __alkstore_key_serial
+  WHERE i.serial_key IS NOT NULL AND i.queue >= s.low AND i.queue < s.high
+  UNION ALL
+  SELECT s.base, i.id, 2 FROM span s CROSS JOIN __alkstore_batch i INDEXED BY __alkstore_batch_queue
+  WHERE i.queue >= s.low AND i.queue < s.high
+    AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = i.id) IS NULL) s
+-- For an equality, SQLite might read the whole table to build a Bloom filter.
+CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready;
+
+-- alkstore_dead_job_details: Lists the dead-letter queue by base queue, tenant, task and kind of error. A filter on
+-- `queue` uses an index.
+--
+-- - `job_id`, `queue`, `tenant`, `task`, `full_queue`: the same as in `alkstore_live_job_details`.
+-- - `payload`, `priority`, `attempts`, `released`, `max_attempts`, `worker_id`, `created_at`, `run_at`, `expires_at`,
+--   `claimed_at`, `retry_error`, `unique_key`, `serial_key`, `last_error`, `died_at`: the same as in `alkstore_jobs`.
+-- - `error_group`: the first line of `last_error`, shortened, with `...` for IDs, times, URLs and email addresses. The
+--   dashboard groups dead jobs by this text.
+--
+-- Example:
+--   SELECT task, error_group, count(*) FROM alkstore_dead_job_details WHERE queue = 'emails' GROUP BY task, error_group;
+CREATE VIEW IF NOT EXISTS alkstore_dead_job_details AS
+SELECT
+  j.id AS job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
+  j.priority, j.attempts, j.released, j.max_attempts, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at, j.retry_error,
+  (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
+  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key,
+  j.last_error, j.died_at, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = j.id) AS error_group
+FROM __alkstore_queue_spans s CROSS JOIN __alkstore_dead_job j INDEXED BY __alkstore_dead_job_queue_died
+WHERE j.max_attempts >= 0 AND j.queue >= s.low AND j.queue < s.high;
+
+-- alkstore_finished_job_details: Lists the jobs that were acked, or cancelled during an attempt, while their queue
+-- recorded history; see `alkstore_set_history`. Each job has one row, for its last attempt. A filter on `queue` uses an
+-- index.
+--
+-- - `job_id`, `queue`, `tenant`, `task`, `full_queue`: the same as in `alkstore_live_job_details`.
+-- - `outcome`: `done` or `cancelled`.
+-- - `payload`, `attempt`, `worker_id`, `run_at`, `claimed_at`, `ended_at`: the same as in `alkstore_job_history`.
+--
+-- Example:
+--   SELECT tenant, count(*) FROM alkstore_finished_job_details WHERE queue = 'emails' AND outcome = 'done' GROUP BY tenant;
+CREATE VIEW IF NOT EXISTS alkstore_finished_job_details AS
+SELECT
+  j.job_id, s.base AS queue, iif(j.queue <> s.base, substr(j.queue, length(s.base) + 9), NULL) AS tenant,
+  (SELECT task FROM (
+     SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+     FROM (SELECT j.payload AS body))
+   WHERE task NOT GLOB char(42, 65533, 42)) AS task,
+  j.queue AS full_queue, iif(j.outcome = 'done', 'done', 'cancelled') AS outcome,
+  j.payload, j.attempt, j.worker_id, j.run_at, j.claimed_at, j.ended_at
+FROM __alkstore_queue_spans s CROSS JOIN __alkstore_attempt j INDEXED BY __alkstore_attempt_prune
+WHERE j.queue >= s.low AND j.queue < s.high AND j.payload IS NOT NULL;  -- only a job's last attempt has the payload
+
+-- alkstore_queue_stats: Counts the jobs of each queue that has jobs or is paused.
+--
+-- - `queue`: the queue name. Each tenant has a row of its own, and `alkstore_queue_totals` adds them up.
+-- - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`: the number of jobs with that `condition`
+--   in `alkstore_jobs`. Each job is counted once.
+-- - `oldest_ready_at`: the earliest `run_at` of the ready jobs.
+-- - `paused`: 1 if the queue is paused, otherwise 0.
+--
+-- Example:
+--   SELECT queue, ready, processing, dead FROM alkstore_queue_stats;
+
+-- The extra row with the condition 'paused' makes a paused queue appear even if it has no jobs. LIMIT -1 (no limit) keeps
+-- SQLite from flattening the subquery, which would compute `condition` again for each count.
+CREATE VIEW IF NOT EXISTS alkstore_queue_stats AS
+SELECT
+  queue,
+  count(*) FILTER (WHERE condition = 'ready') AS ready,
+  count(*) FILTER (WHERE condition = 'delayed') AS delayed,
+  count(*) FILTER (WHERE condition = 'processing') AS processing,
+  count(*) FILTER (WHERE condition = 'lapsed') AS lapsed,
+  count(*) FILTER (WHERE condition = 'expired') AS expired,
+  count(*) FILTER (WHERE condition = 'dead') AS dead,
+  min(run_at) FILTER (WHERE condition = 'ready') AS oldest_ready_at,
+  count(*) FILTER (WHERE condition = 'waiting') AS waiting,
+  max(condition = 'paused') AS paused
+FROM (
+  SELECT queue, condition, run_at FROM alkstore_jobs
+  UNION ALL
+  SELECT queue, 'paused', NULL FROM __alkstore_paused_queue
+  LIMIT -1)
+GROUP BY queue;
+
+-- alkstore_limits: Lists the queues that have a limit; see `alkstore_set_limit`.
+--
+-- - `queue`: the queue name, or the prefix `<queue>/tenant=` for the limits of each tenant.
+-- - `concurrency`: the maximum number of valid claims at one time, or NULL.
+-- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+--
+-- Example:
+--   SELECT queue, concurrency, rate, per_s FROM alkstore_limits;
+CREATE VIEW IF NOT EXISTS alkstore_limits AS
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
+WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
+  AND coalesce(concurrency, rate) IS NOT NULL AND substr(queue, 1, 18) <> '__alkstore_shared_';
+
+-- alkstore_limit_usage: Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has
+-- the limits of its prefix is listed from its first claim until a sweep finds it idle.
+--
+-- - `queue`: the queue name.
+-- - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+-- - `has_backlog`: 1 if a claim would find a job if the queue had no limit, otherwise 0.
+-- - `held_by`: NULL without a backlog. Otherwise `concurrency` if all slots are in use, `rate` if the jobs allowed in this
+--   second or the previous one were all claimed, and NULL if workers are not reaching the limits.
+--
+-- Example:
+--   SELECT queue, slots_in_use, held_by FROM alkstore_limit_usage;
+
+-- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
+-- each second. next_tick matters only after the clock has moved backward.
+CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
+SELECT
+  queue, slots_in_use, has_backlog,
+  CASE WHEN has_backlog AND slots_in_use >= concurrency THEN 'concurrency' WHEN has_backlog AND is_rate_used THEN 'rate' END AS held_by
+FROM (
+  SELECT
+    l.queue, l.concurrency, max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
+    (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
+  FROM __alkstore_current_limits l, __alkstore_clock c
+  WHERE coalesce(l.concurrency, l.rate) IS NOT NULL AND substr(l.queue, 1, 18) <> '__alkstore_shared_');
+
+-- alkstore_shared_limits: Lists the limits that queues share with their tenants; see `alkstore_set_shared_limit`.
+--
+-- - `queue`: the name of the base queue.
+-- - `concurrency`: the maximum number of valid claims at one time, or NULL.
+-- - `rate`, `per_s`: at most `rate` jobs are claimed in `per_s` seconds. Both are NULL without a rate limit.
+-- - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
+-- - `held_by`: `concurrency`, `rate` or NULL, as in `alkstore_limit_usage`. The backlog can be that of any tenant.
+--
+-- Example:
+--   SELECT queue, concurrency, slots_in_use, held_by FROM alkstore_shared_limits;
+
+-- This works like alkstore_limit_usage. It looks for a backlog only if a limit is used up, because the search may visit every queue.
+-- The range of names ends at the character after the underscore.
+CREATE VIEW IF NOT EXISTS alkstore_shared_limits AS
+SELECT
+  queue, concurrency, rate, per_s, slots_in_use,
+  CASE WHEN (slots_in_use >= concurrency OR is_rate_used) AND EXISTS (
+    SELECT 1 FROM __alkstore_queues q
+    WHERE substr(q.queue, 1, instr(q.queue || '/tenant=', '/tenant=') - 1) = s.queue AND q.queue <> s.queue || '/tenant=__alkstore_notices'
+      AND (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(q.queue)))
+  THEN iif(slots_in_use >= concurrency, 'concurrency', 'rate') END AS held_by
+FROM (
+  SELECT
+    substr(l.queue, 19) AS queue, l.concurrency, l.rate, iif(l.rate IS NULL, NULL, l.per_s) AS per_s,
+    max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+    iif(l.concurrency IS NULL, NULL, (
+      SELECT count(*) FROM json_each(l.held) h
+      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use
+  FROM __alkstore_queue_limit l, __alkstore_clock c
+  WHERE l.queue > '__alkstore_shared_' AND l.queue < '__alkstore_shared`') s;
+
+-- alkstore_queue_totals: Counts the jobs of each queue together with those of its tenants.
+--
+-- - `queue`: the name of the base queue.
+-- - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`: the same as in
+--   `alkstore_queue_stats`, for the queue and all its tenants.
+-- - `paused`: 1 if the base queue is paused, otherwise 0.
+-- - `tenants`: the number of tenants that have jobs or are paused.
+--
+-- Example:
+--   SELECT queue, tenants, ready FROM alkstore_queue_totals;
+CREATE VIEW IF NOT EXISTS alkstore_queue_totals AS
+SELECT
+  base AS queue, sum(ready) AS ready, sum(delayed) AS delayed, sum(processing) AS processing, sum(lapsed) AS lapsed,
+  sum(expired) AS expired, sum(dead) AS dead, min(oldest_ready_at) AS oldest_ready_at, sum(waiting) AS waiting,
+  max(paused AND queue = base) AS paused, sum(queue <> base) AS tenants
+FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_queue_stats)
+GROUP BY base;
+
+-- alkstore_tenant_stats: Counts the jobs of each tenant that has jobs or is paused.
+--
+-- - `queue`, `tenant`: the base queue and the tenant. The tenant's own queue is `tenant_queue`.
+-- - `ready`, `delayed`, `waiting`, `processing`, `lapsed`, `expired`, `dead`, `oldest_ready_at`, `paused`: the same as in
+--   `alkstore_queue_stats`, for the tenant's queue.
+--
+-- Example:
+--   SELECT tenant, ready FROM alkstore_tenant_stats WHERE queue = 'emails' ORDER BY ready DESC LIMIT 10;
+CREATE VIEW IF NOT EXISTS alkstore_tenant_stats AS
+SELECT
+  substr(s.queue, 1, instr(s.queue, '/tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, '/tenant=') + 8) AS tenant,
+  s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
+FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=');
+
+-- alkstore_schedules: Lists the schedules.
+--
+-- - `name`, `spec`, `queue`, `payload`, `priority`, `max_attempts`, `expires_s`, `unique_key`, `serial_key`: the
+--   schedule's settings; see `alkstore_schedule`.
+-- - `next_run_at`: the time of the next run, or the start of the year 9999 for a calendar without planned runs.
+-- - `last_error`: why the last run could not be enqueued, or NULL if it succeeded.
+-- - `created_at`: when the schedule was created.
+--
+-- Example:
+--   SELECT name, spec, next_run_at, last_error FROM alkstore_schedules;
+CREATE VIEW IF NOT EXISTS alkstore_schedules AS
+SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
+FROM __alkstore_schedule_2;
+
+-- alkstore_schedule_details: Lists what `alkstore_set_schedule` stores for a schedule in addition to the columns of
+-- `alkstore_schedules`. A schedule that was last written by `alkstore_schedule` has no row.
+--
+-- - `name`, `catch_up`, `job_payload`, `visibility_timeout_s`, `backoff_base_s`, `dead_letter_retention_s`: the
+--   schedule's settings. NULL selects the default.
+-- - `runs_ahead`: the number of planned runs that are not yet due. NULL for an interval.
+-- - `planned_until`: the time after which `alkstore_extend_calendar` accepts runs. NULL for an interval.
+--
+-- Example:
+--   SELECT name, runs_ahead, planned_until FROM alkstore_schedule_details;
+CREATE VIEW IF NOT EXISTS alkstore_schedule_details(
+  name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, runs_ahead, planned_until) AS
+SELECT
+  d.name, d.catch_up, d.job_payload, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s,
+  iif(
+    s.interval_s = 0,
+    (SELECT count(*) FROM __alkstore_planned_run r WHERE r.name = s.name AND r.run_at > (SELECT now FROM __alkstore_clock)), NULL),
+  iif(
+    s.interval_s = 0,
+    max(d.fired_until, coalesce((SELECT max(r.run_at) FROM __alkstore_planned_run r WHERE r.name = s.name), d.fired_until)), NULL)
+FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d ON d.name = s.name WHERE d.catch_up IS NOT NULL;
+
+-- alkstore_planned_runs: Lists the runs of calendar schedules that have not been fired.
+--
+-- - `name`: the schedule name.
+-- - `run_at`: the scheduled time.
+-- - `payload`: the payload that the job will have.
+--
+-- Example:
+--   SELECT run_at FROM alkstore_planned_runs WHERE name = 'invoices' ORDER BY run_at LIMIT 5;
+CREATE VIEW IF NOT EXISTS alkstore_planned_runs(name, run_at, payload) AS
+SELECT r.name, r.run_at, coalesce(r.payload, d.job_payload, s.payload)
+FROM __alkstore_planned_run r JOIN __alkstore_schedule_2 s ON s.name = r.name LEFT JOIN __alkstore_schedule_detail d ON d.name = r.name;
+
+-- alkstore_schedule_status: Shows whether each schedule is paused, its last run and its skipped runs.
+--
+-- - `name`: the schedule name.
+-- - `paused`: whether the schedule is paused.
+-- - `last_run_at`, `last_job_id`: the scheduled time and the job of the last run that got a job. Triggered runs do not count.
+-- - `skipped_runs`: the number of runs that got no job, or whose job was replaced by that of a later run.
+-- - `last_skipped_at`: the scheduled time of the last skipped run.
+-- - `last_skip_reason`: `paused`, `expired`, `over limit` (more than 64 were missed), `merged` or `replaced`.
+--
+-- Example:
+--   SELECT name, last_run_at, skipped_runs FROM alkstore_schedule_status;
+CREATE VIEW IF NOT EXISTS alkstore_schedule_status AS
+SELECT
+  s.name, t.paused_at IS NOT NULL AS paused, t.last_run_at, t.last_job_id, coalesce(t.skipped_runs, 0) AS skipped_runs,
+  t.last_skipped_at, t.last_skip_reason
+FROM __alkstore_schedule_2 s LEFT JOIN __alkstore_schedule_state t ON t.name = s.name;
+
+-- alkstore_locks: Lists the locks that are currently held.
+--
+-- - `name`, `owner`: the lock and its holder. The holder of `__alkstore_scheduler` is the leader among the schedulers.
+-- - `acquired_at`, `expires_at`: when the lock was acquired and when it expires.
+--
+-- Example:
+--   SELECT * FROM alkstore_locks;
+CREATE VIEW IF NOT EXISTS alkstore_locks AS
+SELECT l.name, l.owner, l.acquired_at, l.expires_at
+FROM __alkstore_lock l, __alkstore_clock c
+WHERE l.expires_at >= c.now;
+
+-- alkstore_streams: Lists the streams that contain events.
+--
+-- - `stream`: the stream name.
+-- - `first_offset`, `first_published_at`: the offset and time of the oldest stored event.
+-- - `last_offset`, `last_published_at`: the offset and time of the newest event.
+--
+-- Example:
+--   SELECT * FROM alkstore_streams;
+
+-- The recursive CTE lists the stream names by seeking from one name to the next in the index, because DISTINCT would read every
+-- event.
+CREATE VIEW IF NOT EXISTS alkstore_streams(stream, first_offset, last_offset, first_published_at, last_published_at) AS
+WITH RECURSIVE each(stream) AS (
+  SELECT min(stream) FROM alkstore_events
+  UNION ALL
+  SELECT (SELECT min(e.stream) FROM alkstore_events e WHERE e.stream > each.stream) FROM each WHERE each.stream IS NOT NULL)
+SELECT
+  each.stream,
+  (SELECT min(e.event_offset) FROM alkstore_events e WHERE e.stream = each.stream),
+  (SELECT max(e.event_offset) FROM alkstore_events e WHERE e.stream = each.stream),
+  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = each.stream ORDER BY e.event_offset LIMIT 1),
+  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = each.stream ORDER BY e.event_offset DESC LIMIT 1)
+FROM each WHERE each.stream IS NOT NULL;
+
+-- alkstore_consumers: Lists the consumers of each stream. A stream can be trimmed only as far as its slowest consumer
+-- has read.
+--
+-- - `stream`, `consumer`: the names of the stream and the consumer.
+-- - `event_offset`, `saved_at`: the saved offset and when it was saved.
+-- - `lag`: the number of unread events.
+-- - `oldest_unread_at`: when the first unread event was published.
+--
+-- Example:
+--   SELECT * FROM alkstore_consumers WHERE lag > 0;
+CREATE VIEW IF NOT EXISTS alkstore_consumers(stream, consumer, event_offset, saved_at, lag, oldest_unread_at) AS
+SELECT c.stream, c.name, c.event_offset, c.saved_at,
+  (SELECT count(*) FROM alkstore_events e WHERE e.stream = c.stream AND e.event_offset > c.event_offset),
+  (SELECT e.published_at FROM alkstore_events e WHERE e.stream = c.stream AND e.event_offset > c.event_offset
+   ORDER BY e.event_offset LIMIT 1)
+FROM __alkstore_consumer c;
+
+-- alkstore_workers: Lists the workers that have checked in during the last 30 seconds and have not checked out, with one
+-- row for each queue that they serve. To see which scheduler is the leader, use `alkstore_locks`.
+--
+-- - `worker_id`, `queue`: the worker and the queue.
+-- - `seen_at`: the time of the last check-in.
+-- - `handlers`, `busy`: the number of handlers, and how many of them were running jobs of this queue.
+--
+-- Example:
+--   SELECT * FROM alkstore_workers;
+CREATE VIEW IF NOT EXISTS alkstore_workers AS
+SELECT w.worker_id, w.queue, w.seen_at, w.handlers, w.busy
+FROM __alkstore_worker w, __alkstore_clock c
+WHERE w.seen_at BETWEEN c.now - 30 AND c.now AND w.handlers IS NOT NULL;
+
+-- alkstore_activity: Sums the workers' check-ins for each minute and queue. Minutes older than a day are merged into one
+-- row per queue, whose `minute` is 0, so totals over all rows never decrease.
+--
+-- - `minute`, `queue`: the start of the minute, and the queue name.
+-- - `workers`: the number of workers that checked in.
+-- - `done`, `retried`, `failed`: the number of attempts with each outcome.
+-- - `waited`, `took`: histograms of the wait time and run time. Element n, starting at 1, counts the attempts that took
+--   less than 2^(n-1) ms and are not in an earlier element.
+--
+-- Example:
+--   SELECT minute, done, failed FROM alkstore_activity WHERE queue = 'emails' ORDER BY minute DESC LIMIT 60;
+CREATE VIEW IF NOT EXISTS alkstore_activity AS
+SELECT minute, queue, workers, done, retried, failed, waited, took FROM __alkstore_activity;
+
+-- alkstore_task_activity: Counts the attempts of each task and period. Periods of five minutes are merged into hours
+-- after an hour, into six hours after a day, and into one total after 8 days. Each attempt is in exactly one row.
+--
+-- - `queue`, `task`: the base queue and the task name, which is empty for jobs without one.
+-- - `started_at`, `period_s`: the start and length of the period. Both are NULL in the total.
+-- - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
+-- - `took_ms`, `waited_ms`: the sums of the run times and wait times.
+-- - `took_p50_ms`, `took_p95_ms`, `waited_p50_ms`, `waited_p95_ms`: their percentiles, accurate to 12.5%.
+--   Wait times can also be off by up to a second.
+-- - `took`, `waited`: JSON objects that map rounded milliseconds to counts.
+--
+-- Example:
+--   SELECT started_at, runs, took_p95_ms FROM alkstore_task_activity WHERE task = 'send' ORDER BY started_at;
+CREATE VIEW IF NOT EXISTS alkstore_task_activity AS
+SELECT
+  queue, task, CAST(iif(period_s, started_at, NULL) AS INTEGER) AS started_at, CAST(nullif(period_s, 0) AS INTEGER) AS period_s,
+  done + retried + failed AS runs, done, retried, failed, took_ms, waited_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
+    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.took))) AS took_p50_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
+    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.took))) AS took_p95_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
+    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p50_ms,
+  (
+    SELECT min(ms) FROM (
+      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
+    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p95_ms,
+  took, waited
+FROM __alkstore_task_activity a;
+
+-- alkstore_task_stats: Summarizes `alkstore_task_activity` for each task and span of time in which the task ran.
+--
+-- - `queue`, `task`: the base queue and the task name.
+-- - `span`: `hour`, `day` or `week` for the periods that overlap that time, or `baseline` for the periods before `day`.
+-- - `runs`, `done`, `retried`, `failed`: the number of attempts, in all and with each outcome.
+-- - `took_avg_ms`, `took_p50_ms`, `took_p95_ms`: the mean and the percentiles of the run time.
+-- - `waited_avg_ms`, `waited_p50_ms`, `waited_p95_ms`: the same for the wait time, which can be off by up to a second.
+--
+-- Example:
+--   SELECT task, runs, failed, took_p95_ms FROM alkstore_task_stats WHERE span = 'day' ORDER BY runs DESC;
+
+-- The subquery summarizes each histogram once, as [p50, p95, count]. SQLite pushes filters on queue, task and span into it.
+CREATE VIEW IF NOT EXISTS alkstore_task_stats AS
+SELECT
+  queue, task, span, done + retried + failed AS runs, done, retried, failed,
+  CAST(round(took_ms / json_extract(took, '$[2]')) AS INTEGER) AS took_avg_ms,
+  json_extract(took, '$[0]') AS took_p50_ms, json_extract(took, '$[1]') AS took_p95_ms,
+  CAST(round(waited_ms / json_extract(waited, '$[2]')) AS INTEGER) AS waited_avg_ms,
+  json_extract(waited, '$[0]') AS waited_p50_ms, json_extract(waited, '$[1]') AS waited_p95_ms
+FROM (
+  SELECT
+    a.queue, a.task, s.key AS span, sum(a.done) AS done, sum(a.retried) AS retried, sum(a.failed) AS failed,
+    total(a.took_ms) AS took_ms, total(a.waited_ms) AS waited_ms,
+    (
+      SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
+        SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
+        FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.took) e
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0 AND p.started_at <= c.now
+          AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
+        GROUP BY e.key + 0)) AS took,
+    (
+      SELECT json_array(min(ms) FILTER (WHERE rank * 2 >= n), min(ms) FILTER (WHERE rank * 20 >= n * 19), min(n)) FROM (
+        SELECT e.key + 0 AS ms, sum(sum(e.value)) OVER (ORDER BY e.key + 0) AS rank, sum(sum(e.value)) OVER () AS n
+        FROM __alkstore_task_activity p INDEXED BY __alkstore_task_activity_key CROSS JOIN json_each(p.waited) e
+        WHERE p.queue = a.queue AND p.task = a.task AND p.period_s > 0 AND p.started_at <= c.now
+          AND (p.started_at + p.period_s + s.value > c.now) = (s.key <> 'baseline')
+        GROUP BY e.key + 0)) AS waited
+  FROM __alkstore_clock c
+  CROSS JOIN json_each(json_object('hour', 3600, 'day', 86400, 'week', 604800, 'baseline', 86400)) s
+  CROSS JOIN __alkstore_task_activity a INDEXED BY __alkstore_task_activity_key
+  WHERE a.period_s > 0 AND a.started_at <= c.now AND (a.started_at + a.period_s + s.value > c.now) = (s.key <> 'baseline')
+  GROUP BY a.queue, a.task, s.key HAVING sum(a.done + a.retried + a.failed) > 0);
+
+-- __alkstore_held_queues lists the queues whose backlog is held by their limit, so that more workers would not help. Doctor reads
+-- it, and so does the Python package for stats, metrics and the dashboard, so keep its name and columns.
+--
+-- - A slot is free for a moment after each ack. The concurrency therefore also counts as reached if the workers have enough
+--   handlers to fill it, apart from those that are busy with other queues.
+-- - A rate can stay used up long after the last worker has stopped, so it counts only with a worker or a running job. If no worker
+--   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
+--   comes last, because it reads all live jobs.
+-- - Workers check in for the base queue, and its tenants share their handlers. A tenant can use only the idle ones besides its own.
+-- - A row with `shared` set stands for a base queue and its tenants, and has the values of their shared limit.
+CREATE VIEW IF NOT EXISTS __alkstore_held_queues AS
+WITH staff AS (
+  SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
+  FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
+  GROUP BY queue),
+running AS (
+  SELECT j.queue FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
+  WHERE j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now)
+SELECT u.queue, l.concurrency, l.rate, l.per_s, 0 AS shared
+FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
+CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
+LEFT JOIN staff w ON w.queue = u.queue
+LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
+WHERE u.has_backlog AND (
+  u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
+  OR u.held_by = 'rate' AND (
+    w.queue IS NOT NULL OR b.queue IS NOT NULL
+    OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
+    OR u.queue IN (SELECT queue FROM running)))
+UNION ALL
+SELECT l.queue, l.concurrency, l.rate, l.per_s, 1
+FROM alkstore_shared_limits l LEFT JOIN staff w ON w.queue = l.queue
+WHERE l.held_by = 'concurrency'
+  OR l.held_by = 'rate' AND (
+    w.queue IS NOT NULL OR l.queue NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
+    OR l.queue IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM running))
+  OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused);
+
+-- Lists the objects of this version that are missing from the database. alkstore_doctor and core/upgraded.sql read this view.
+-- Because the view itself may be missing, the Python package extracts the query from this file by regular expression
+-- (engines/sqlite/installation.py).
+CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
+SELECT kind.key, name.value
+FROM json_each(
+-- Generated by make generate: objects
+'{
+"table": ["__alkstore_activity", "__alkstore_attempt", "__alkstore_backlog_sample", "__alkstore_batch",
+  "__alkstore_cancelled", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
+  "__alkstore_dead_job", "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event",
+  "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+  "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
+  "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+  "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
+  "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed", "__alkstore_worker",
+  "alkstore_enqueue"],
+"index": ["__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune",
+  "__alkstore_backlog_sample_age", "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent",
+  "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died",
+  "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_job_2_alone", "__alkstore_job_2_due",
+  "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
+  "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due",
+  "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age", "__alkstore_task_activity_key"],
+"view": ["__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys",
+  "__alkstore_add_receipt", "__alkstore_add_task_period", "__alkstore_admit", "__alkstore_admit_shared",
+  "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of", "__alkstore_batch_counts",
+  "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack", "__alkstore_before_cancel",
+  "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch", "__alkstore_cancellable",
+  "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer", "__alkstore_check_count",
+  "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys", "__alkstore_check_limit",
+  "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
+  "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
+  "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
+  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
+  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt",
+  "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
+  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
+  "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch",
+  "__alkstore_end_child", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
+  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
+  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
+  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
+  "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
+  "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
+  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
+  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
+  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
+  "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
+  "__alkstore_prune_locks", "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans",
+  "__alkstore_queues", "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips",
+  "__alkstore_record_tasks", "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release",
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks",
+  "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
+  "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results",
+  "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children",
+  "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled",
+  "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results",
+  "alkstore_claim", "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
+  "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
+  "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
+  "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
+  "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress",
+  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+"trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
+  "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
+  "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
+  "__alkstore_add_receipt_call", "__alkstore_add_task_period_call", "__alkstore_admit_call",
+  "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter",
+  "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
+  "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call",
+  "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call",
+  "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
+  "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_in_tasks_call",
+  "__alkstore_check_interval_call", "__alkstore_check_keys_call", "__alkstore_check_limit_call",
+  "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
+  "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
+  "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
+  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_claim_call", "__alkstore_claim_check",
+  "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
+  "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
+  "__alkstore_count_deleted_call", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
+  "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_delete_sample_call",
+  "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call",
+  "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
+  "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+  "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
+  "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
+  "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
+  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
+  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
+  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
+  "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+  "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call",
+  "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call",
+  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
+  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
+  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+  "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
+  "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
+  "__alkstore_record_tasks_call", "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call",
+  "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
+  "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
+  "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
+  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_rewrite_call",
+  "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call",
+  "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_schedule_check",
+  "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
+  "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
+  "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
+  "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
+  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail",
+  "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call",
+  "__alkstore_start_deleting_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
+  "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
+  "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
+  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+}'
+-- End of generated lines
+) kind, json_each(kind.value) name
+WHERE (kind.key, name.value) NOT IN (
+  SELECT s.type, s.name FROM sqlite_schema s
+  -- Rails' schema.rb can recreate this index without its DESC. Every claim would then sort the whole queue.
+  WHERE s.name <> '__alkstore_job_2_ready' OR instr(upper(s.sql), ' DESC'));
+
+-- Groups the live jobs by queue, condition and worker, for live_jobs.sql.
+--
+-- - `since` is when the group's oldest job, `job_id`, entered that condition. A job's run_at can be earlier than its creation.
+-- - `silent` is the number of claims of a suspected poison job: one that has no retry_error, and whose lease has expired at least
+--   twice. A single expired lease is not reported, because replacing the workers can cause it. The reason for a decline does not
+--   count as an error.
+--
+-- Most jobs are not claimed. They are grouped separately, because they need fewer columns in the sort. The conditions are those of
+-- alkstore_jobs, which is not used here because expanding it would slow every rename (see ../doctor.sql).
+-- LIMIT -1 prevents flattening, which would compute the condition again for each use.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_job_groups AS
+SELECT
+  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+  min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
+  iif(lapsed AND nullif(retry_error, (SELECT result_error FROM __alkstore_status WHERE id = job_id)) IS NULL
+    AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
+FROM (
+  SELECT
+    queue, worker_id, id AS job_id, claimed_at, claim_expires_at, expires_at, retry_error, lapsed, attempts - released AS claims,
+    CASE
+      WHEN expires_at < now THEN 'expired'
+      WHEN ready = 2 THEN 'waiting'
+      WHEN claim_expires_at >= now THEN 'processing'
+      ELSE 'lapsed'
+    END AS condition
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NOT NULL
+  LIMIT -1)
+GROUP BY queue, condition, worker_id, silent
+UNION ALL
+SELECT
+  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+FROM (
+  SELECT
+    queue, id, iif(expires_at < now, expires_at, max(run_at, created_at)) AS since,
+    CASE
+      WHEN expires_at < now THEN 'expired'
+      WHEN ready = 2 THEN 'waiting'
+      WHEN run_at <= now OR due_at <= now THEN 'ready'
+      ELSE 'delayed'
+    END AS condition
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NULL
+  LIMIT -1)
+GROUP BY queue, condition;
+
+-- The findings about live jobs, for ../doctor.sql. They are in one view, so that they share one scan of the jobs, `work`.
+--
+-- - `marked_work` adds whether a limit holds the jobs, and whether a shared limit does.
+-- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
+--   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
+-- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
+-- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
+-- - `has_idle` is NULL for a queue without a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have
+--   no claims.
+--
+-- `deadly job` and `long job` report only the worst job of each queue. Check-ins are optional, so a queue that has never had one may
+-- still have a worker, and its `no worker` is only a warning. `unswept` allows for a sweep once a minute.
+--
+-- Refer to `held`, and to the parts that read it, as rarely as possible: it is the largest expansion (see ../doctor.sql). For that
+-- reason, the values of a limit are read from its table.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_live_jobs(severity, finding, subject, since, detail, remedy) AS
+WITH
+work AS MATERIALIZED (SELECT * FROM __alkstore_doctor_job_groups),
+held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
+marked_work AS (
+  SELECT
+    queue, base, condition, worker_id, jobs, since, queue IN (SELECT queue FROM held) AS is_held,
+    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
+  FROM work
+),
+command AS NOT MATERIALIZED (
+  SELECT queue, iif(
+    (SELECT substr(coalesce(j.payload, p.payload), 1, 1000) GLOB '{*"task":*'
+     FROM __alkstore_job_2 j LEFT JOIN __alkstore_payload p USING (id) WHERE j.id = w.job_id),
+    'alkstore worker MODULE:' || 'APP  (in Django: manage.py alkstore_worker)',
+    iif(has_tenants, 'alkstore work --tenants %command', 'alkstore work %command')) AS line
+  FROM (SELECT base AS queue, max(job_id) AS job_id, max(queue <> base) AS has_tenants FROM work GROUP BY base) w
+),
+backlog AS (
+  SELECT
+    queue, base, since, jobs,
+    CASE
+      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
+      WHEN is_sharing THEN 'held by limit shared'
+      WHEN is_held THEN 'held by limit'
+      WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
+        OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
+      ELSE 'no worker'
+    END AS state
+  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+),
+flood AS (
+  SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
+  FROM (
+    SELECT *,
+      state = 'falls behind' AND queue NOT IN (base, base || '/tenant=__alkstore_notices') AND jobs >= max(100, 0.75 * total)
+        AND since < (SELECT now FROM __alkstore_clock) - 300 AS floods
+    FROM (
+      SELECT queue, base, state, min(since) AS since, sum(jobs) AS jobs, sum(sum(jobs)) OVER (PARTITION BY base, state) AS total
+      FROM backlog GROUP BY queue))
+),
+behind AS MATERIALIZED (
+  SELECT subject AS queue, base, min(since) AS since, jobs, total, has_tenants, state = 'held by limit shared' AS shared,
+    iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
+  FROM (
+    SELECT
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
+    FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
+  GROUP BY base, state
+)
+SELECT
+  CASE
+    WHEN finding IN ('held by limit', 'paused') OR has_idle AND since >= now - 300 THEN 'notice'
+    WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
+    ELSE 'warning'
+  END,
+  finding, queue, since,
+  CASE finding
+    WHEN 'no worker' THEN 'without a worker'
+    WHEN 'paused' THEN 'waiting in a paused queue'
+    WHEN 'held by limit' THEN
+      iif(shared, 'held by its shared limit of ', 'held by its limit of ')
+        || coalesce(concurrency || ' at once' || iif(rate IS NULL, '', ' and '), '')
+        || coalesce(rate || ' per ' || CASE per_s
+          WHEN 1 THEN 'second' WHEN 60 THEN 'minute' WHEN 3600 THEN 'hour' WHEN 86400 THEN 'day' ELSE per_s || ' seconds' END, '')
+    ELSE 'behind'
+  END || ': '
+    || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
+      jobs || iif(jobs = 1, ' job is', ' jobs are'))
+    || ' ready to run',
+  CASE finding
+    WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
+    WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
+    WHEN 'falls behind' THEN
+      'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
+        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, or make the handler faster')
+        || iif(has_tenants, '; ' || tenants_hint, '')
+    WHEN 'flooding tenant' THEN
+      'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
+        || iif(base IN (SELECT base FROM work WHERE condition = 'processing' AND queue <> base), '', tenants_hint || '; otherwise ')
+        || 'limit this tenant with alkstore limit, or pause it: INSERT INTO alkstore_pause(queue) VALUES (%quoted);'
+    WHEN 'held by limit' THEN
+      'SELECT * FROM ' || iif(shared, 'alkstore_shared_limits', iif(has_tenants, 'alkstore_limit_usage', 'alkstore_limits'))
+        || ' WHERE queue = %quoted;  -- to raise the limit, for example: '
+        || 'INSERT INTO ' || iif(shared, 'alkstore_set_shared_limit', 'alkstore_set_limit') || '(queue, concurrency, rate, per_s) VALUES (%quoted, '
+        || quote(min(2 * concurrency, 1000)) || ', ' || quote(min(2 * rate, 1000000)) || ', ' || quote(per_s) || ');'
+  END
+FROM (
+  SELECT
+    b.*, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s,
+    'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
+  FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
+    WHEN shared THEN '__alkstore_shared_' || b.queue
+    WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
+    ELSE base || '/tenant='
+  END) behind
+LEFT JOIN (
+  SELECT queue AS base, max(worker_id NOT IN (
+    SELECT worker_id FROM alkstore_workers WHERE busy UNION SELECT worker_id FROM work WHERE condition = 'processing')) AS has_idle
+  FROM alkstore_workers GROUP BY 1) USING (base), __alkstore_clock
+WHERE since < now - CASE
+  WHEN finding = 'no worker' OR has_idle OR has_idle = 0 AND finding <> 'falls behind' THEN 60
+  WHEN finding = 'paused' THEN 3600 ELSE 300 END
+UNION ALL
+SELECT
+  'warning', 'unswept', base, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' expired job has', ' expired jobs have') || ' not been moved to the dead-letter queue', '<sweep>'
+FROM work, __alkstore_clock WHERE condition = 'expired'
+GROUP BY base HAVING min(since) < now - 60
+UNION ALL
+SELECT
+  'warning', 'lost workers', queue, min(since),
+  'since a lease expired: ' || group_concat(worker_id, ', ') || ' did not finish ' || sum(jobs) || iif(sum(jobs) = 1, ' job', ' jobs'),
+  iif(sum(unheld) = 0 OR sum(unshared) = 0,
+    iif(sum(unshared) = 0, 'SELECT * FROM alkstore_shared_limits WHERE queue', 'SELECT * FROM alkstore_limits WHERE '
+      || iif(sum(of_tenants), 'substr(queue, 1, instr(queue || ''/tenant='', ''/tenant='') - 1)', 'queue'))
+      || ' = %quoted;  -- these jobs will be claimed again when the limit allows it',
+    '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
+FROM (
+  SELECT
+    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
+    sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+  FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
+GROUP BY queue
+UNION ALL
+SELECT
+  severity, finding, queue, since, detail,
+  'SELECT * FROM alkstore_jobs WHERE queue = %quoted AND job_id = ' || job_id || ';  -- to cancel the job: INSERT INTO alkstore_cancel'
+    || iif(queue GLOB '__alkstore_outbox_*', '(outbox, job_id) VALUES (substr(%quoted, 19), ', '(queue, job_id) VALUES (%quoted, ')
+    || job_id || ');'
+FROM (
+  SELECT
+    'warning' AS severity, 'deadly job' AS finding, queue, job_id, NULL AS since,
+    'job ' || job_id || ' was claimed ' || max(silent) || ' times with no result and may be crashing its worker (last claimed by '
+      || worker_id || ')' AS detail
+  FROM work WHERE silent GROUP BY base
+  UNION ALL
+  SELECT 'notice', 'long job', queue, job_id, min(since), 'running: job ' || job_id || ' is still being processed by ' || worker_id
+  FROM work, __alkstore_clock WHERE condition = 'processing' AND since < now - 3600 GROUP BY base);
+
+-- The findings about dead jobs, for ../doctor.sql.
+--
+-- - `errors` groups the dead jobs by the first line of their error. `is_over` marks those that are more than a minute past
+--   their retention period.
+-- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_dead_jobs(severity, finding, subject, since, detail, remedy) AS
+WITH
+errors AS (
+  SELECT
+    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
+  FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
+),
+dead AS MATERIALIZED (
+  SELECT queue, is_over, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
+  FROM errors
+  GROUP BY queue, is_over, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
+)
+SELECT
+  'warning', 'dead letters', queue, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job,', ' dead jobs, ' || max(jobs))
+    || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
+  'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
+    || 'FROM alkstore_dead_job_details WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete them): '
+    || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;'
+FROM dead WHERE NOT is_over GROUP BY queue
+UNION ALL
+SELECT
+  'notice', 'unpruned', queue, NULL,
+  sum(jobs) || iif(sum(jobs) = 1, ' dead job is', ' dead jobs are') || ' past the retention period', '<sweep>'
+FROM dead WHERE is_over GROUP BY queue;
+
+-- The finding about declined jobs (queue/decline.sql), for ../doctor.sql. It lists the five most frequent reasons of each queue, and
+-- reads neither payloads nor the status records of ended jobs.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_declined AS
+SELECT 'warning', 'unrunnable jobs', base, NULL,
+  'workers declined ' || sum(n) || iif(sum(n) = 1, ' job', ' jobs') || ifnull(': ' || group_concat(iif(place <= 5, reason, NULL), '; '), ''),
+  'SELECT job_id, task, retry_error FROM alkstore_live_job_details WHERE queue = %quoted AND released > 0;  -- deploy a worker that can run them'
+FROM (
+  SELECT *, count(*) AS n, row_number() OVER (PARTITION BY base ORDER BY count(*) DESC, reason) AS place
+  FROM (
+    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, substr(retry_error, 1, 200) AS reason FROM __alkstore_job_2 j
+    WHERE released AND worker_id IS NULL AND (
+      SELECT result_attempt = -j.attempts OR instr(retry_error, result_error || ';') = 1 FROM __alkstore_status WHERE id = j.id))
+  GROUP BY 1, 2)
+GROUP BY base;
+
+-- The finding about history that is past its retention period, for ../doctor.sql. `recorded`, `ended` and `kept` list the queues that
+-- have records of attempts, batches and statuses. They read only one index entry for each queue.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_history(severity, finding, subject, since, detail, remedy) AS
+WITH
+recorded(queue) AS (
+  SELECT min(queue) FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+  UNION ALL
+  SELECT (SELECT min(a.queue) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue > r.queue)
+  FROM recorded r WHERE r.queue IS NOT NULL
+),
+ended(queue) AS (
+  SELECT min(queue) FROM __alkstore_ended_batch
+  UNION ALL
+  SELECT (SELECT min(b.queue) FROM __alkstore_ended_batch b WHERE b.queue > e.queue) FROM ended e WHERE e.queue IS NOT NULL
+),
+kept(queue) AS (
+  SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL
+  UNION ALL
+  SELECT (SELECT min(queue) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue > r.queue)
+  FROM kept r WHERE r.queue IS NOT NULL
+)
+SELECT
+  'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
+  '<sweep>  -- then sweep the queue regularly'
+FROM (
+  SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+  FROM (
+    SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
+    FROM recorded r
+    UNION ALL
+    SELECT queue, (SELECT min(b.prune_at) FROM __alkstore_ended_batch b WHERE b.queue = e.queue) FROM ended e
+    UNION ALL
+    SELECT queue, (SELECT min(prune_at) FROM __alkstore_status INDEXED BY __alkstore_status_prune WHERE prune_at IS NOT NULL AND queue = r.queue)
+    FROM kept r)
+  GROUP BY 1), __alkstore_clock
+WHERE since < now - 600;
+
+-- The findings about batches, for ../doctor.sql. Each reports only the oldest batch of a queue.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_batches(severity, finding, subject, since, detail, remedy) AS
+SELECT
+  'notice', 'long batch', queue, created_at,
+  'waiting: job ' || id || ' waits for ' || iif(children = 1, '', children || ' children, including ') || 'job ' || child_id
+    || ', which is ' || (SELECT j.condition FROM alkstore_jobs j WHERE j.job_id = child_id),
+  'SELECT j.* FROM alkstore_child_jobs c JOIN alkstore_jobs j USING (job_id) WHERE c.parent_id = ' || id
+    || ' AND c.outcome IS NULL LIMIT 100;'
+FROM (
+  SELECT p.queue, min(p.id) AS id, p.created_at, c.children, c.child_id
+  FROM (SELECT parent_id, count(*) AS children, min(id) AS child_id FROM __alkstore_child WHERE outcome IS NULL GROUP BY parent_id) c
+  CROSS JOIN __alkstore_job_2 p ON p.id = c.parent_id
+  WHERE p.created_at < (SELECT now FROM __alkstore_clock) - 3600
+  GROUP BY substr(p.queue, 1, instr(p.queue || '/tenant=', '/tenant=') - 1))
+UNION ALL
+SELECT
+  'warning', 'unfinished cancel', queue, cancelled_at, 'cancelling: the batch of job ' || id || ' is only partly cancelled',
+  'INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES (%quoted, ' || id
+    || ') RETURNING (SELECT done FROM alkstore_cancelled);  -- repeat until it returns 1'
+FROM (
+  SELECT queue, min(id) AS id, cancelled_at FROM __alkstore_batch WHERE cancelled_at < (SELECT now FROM __alkstore_clock) - 60
+  GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1));
+
+-- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
+--
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
+SELECT
+  'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
+  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- read the log of this worker, and restart it'
+FROM alkstore_workers GROUP BY worker_id HAVING max(handlers) = 0
+UNION ALL
+SELECT
+  'warning', 'silent worker', worker_id, max(seen_at, claimed) AS since,
+  'silent: the worker holds ' || n || iif(n = 1, ' job', ' jobs') || ', but has stopped checking in',
+  'SELECT *' || jobs || '  -- if it is dead, run alkstore end-claims, or: '
+    || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
+FROM (
+  SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
+WHERE since < now - 45
+UNION ALL
+SELECT
+  'notice', 'idle consumer', stream, min(since),
+  'idle: ' || group_concat(consumer || ' has ' || lag || iif(lag = 1, ' unread event', ' unread events'), ', '),
+  'SELECT *' || idle
+    || '  -- to remove these consumers: INSERT INTO alkstore_unsubscribe(stream, consumer) SELECT stream, consumer' || idle
+FROM (
+  SELECT
+    stream, consumer, lag, max(saved_at, oldest_unread_at) AS since,
+    ' FROM alkstore_consumers WHERE stream = %quoted AND max(saved_at, oldest_unread_at) < unixepoch() - 3600;' AS idle
+  FROM alkstore_consumers ORDER BY stream, since), __alkstore_clock
+WHERE since < now - 3600 GROUP BY stream;
+
+-- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
+-- severity and name. The last of them has the number of the others.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_schedules(severity, finding, subject, since, detail, remedy) AS
+WITH found(severity, finding, subject, since, detail, remedy) AS (
+  SELECT
+    'critical', 'overdue schedule', s.name, s.next_run_at,
+    CASE
+      WHEN l.owner IS NULL THEN 'overdue: no scheduler is running'
+      WHEN l.expires_at < c.now THEN 'overdue: no scheduler is running (the last leader was ' || l.owner || ')'
+      ELSE 'overdue: scheduler ' || l.owner || ' is the leader but is not enqueuing jobs'
+    END,
+    'INSERT INTO alkstore_fire_schedules DEFAULT VALUES;  -- then start a scheduler:  alkstore run-schedules'
+  FROM __alkstore_clock c CROSS JOIN alkstore_schedules s LEFT JOIN __alkstore_lock l ON l.name = '__alkstore_scheduler'
+  WHERE s.next_run_at < c.now - 60 AND s.last_error IS NULL
+  UNION ALL
+  SELECT
+    'critical', 'failing schedule', name, next_run_at, 'overdue: the job could not be enqueued: ' || last_error,
+    'INSERT INTO alkstore_fire_schedules(name) VALUES (%quoted);  -- to remove the schedule instead: '
+      || 'INSERT INTO alkstore_unschedule(name) VALUES (%quoted);'
+  FROM alkstore_schedules WHERE last_error IS NOT NULL
+  UNION ALL
+  SELECT
+    iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
+    CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
+    'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
+      || ' start its worker'
+  FROM alkstore_schedule_details WHERE runs_ahead < 32
+  UNION ALL
+  SELECT
+    iif(last_run_at > lost_run_at, 'notice', 'warning'), 'skipped run', name, lost_run_at,
+    'ago, a run was due that got no job, because the scheduler was too late',
+    'SELECT * FROM alkstore_schedule_status WHERE name = %quoted;  -- to make it up:  alkstore trigger-schedule NAME --scheduled-for '
+      || replace(datetime(lost_run_at, 'unixepoch'), ' ', 'T') || 'Z'
+  FROM __alkstore_schedule_state JOIN __alkstore_schedule_2 USING (name), __alkstore_clock WHERE lost_at BETWEEN now - 86400 AND now
+  UNION ALL
+  SELECT
+    'notice', 'paused schedule', name, paused_at, 'paused: its runs are skipped',
+    'SELECT * FROM alkstore_schedule_status WHERE name = %quoted;  -- to resume it: INSERT INTO alkstore_resume_schedule(name) VALUES (%quoted);'
+  FROM __alkstore_schedule_state JOIN __alkstore_schedule_2 USING (name), __alkstore_clock WHERE paused_at < now - 86400
+  UNION ALL
+  SELECT
+    iif(reached > now + 10800, 'critical', 'warning'), 'schedule ahead', name, now - (reached - now),
+    'ahead of the clock, which was set back: the schedule does not run meanwhile',
+    'SELECT * FROM alkstore_schedules WHERE name = %quoted;  -- ' || iif(
+      reached > now + 10800, 'check the clock, then store the schedule again or, for a periodic task, restart a worker',
+      'check the clock, or wait until it has caught up')
+  FROM __alkstore_schedule_clocks, __alkstore_clock WHERE reached > now + 60
+)
+SELECT severity, finding, subject, since, detail || iif(position = 20 AND total > 20, ' (' || (total - 20) || ' more not listed)', ''), remedy
+FROM (
+  SELECT
+    *, count(*) OVER (PARTITION BY finding) AS total,
+    row_number() OVER (PARTITION BY finding ORDER BY instr('critical warning notice', severity), subject) AS position
+  FROM found)
+WHERE position <= 20;
+
+-- alkstore_doctor: Lists the problems found in this installation, with root causes first and then by severity. It has no
+-- rows if there are no problems.
+--
+-- - `severity`: `critical` if work has stopped or calls are failing, `warning` if that is likely or a failure could go
+--   unnoticed, and otherwise `notice`.
+-- - `finding`: the name of the check, such as `no worker`.
+-- - `subject`: the queue, schedule, stream or other object that is affected.
+-- - `detail`: a description of the problem.
+-- - `remedy`: one line that you can paste into the sqlite3 shell. Shell commands, and statements that could repeat or
+--   lose work, appear in a comment so that they do not run by accident.
+--
+-- Example:
+--   SELECT * FROM alkstore_doctor;
+
+-- `found` collects the checks, most of which are views in doctor/. Their thresholds are in seconds, and the contract lists them. If a
+-- finding has a `since`, the final SELECT puts the elapsed time ("2 minutes") in front of its detail.
+--
+-- Keep this view short, and add checks to the others. Each ALTER TABLE ... RENAME in the file checks every view, in a time that
+-- grows with the view's own text multiplied by its expanded size. SQLite expands every reference, even to a materialized part.
+--
+-- A remedy in `found` is a template. Names are untrusted input, so only the final SELECT inserts them, with quoting. It
+-- replaces %quoted with the subject as a SQL literal, and %command with the arguments of `alkstore work` for that queue.
+-- substr(..., 19) removes the prefix __alkstore_outbox_ from a queue name.
+-- Before that, `marked` replaces <sweep> with the call that sweeps the subject.
+--
+-- - The final SELECT makes only one replacement, because the name may itself contain %command or %quoted.
+-- - In a command, a name that starts with a hyphen goes after --, or it would be read as an option.
+-- - char(39, 92, 39, 39) is quote, backslash, quote, quote. Django's RunSQL would misread a literal backslash before a quote.
+--
+-- Tenants are reported under their base queue, so that the number of findings does not grow with them. Most checks add up the
+-- tenants' jobs. Those whose remedy applies to one tenant return the worst tenant's queue as the subject. The remedy then has that
+-- name, and the final SELECT moves the tenant from the subject to the detail.
+-- `shown` is a union, because an expression would lose the column's declared type, which comes from the last part.
+--
+-- `needs_escapes` marks names with control or invisible characters, which do not survive copying and pasting and are written in
+-- hexadecimal. Its GLOB character class is built from code points, in which 45 is the hyphen that forms a range.
+CREATE VIEW IF NOT EXISTS alkstore_doctor(severity, finding, subject, detail, remedy) AS
+WITH
+found(severity, finding, subject, since, detail, remedy) AS (
+  SELECT
+    'critical', 'wrong clock', '__alkstore_clock', NULL,
+    'a test clock is installed: it returns ' || datetime(now, 'unixepoch') || ', but the system time is ' || datetime(),
+    'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
+  FROM __alkstore_clock WHERE now <> unixepoch()
+  UNION ALL
+  SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
+  FROM (SELECT kind, name FROM __alkstore_missing ORDER BY kind, name) GROUP BY kind
+  UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
+  UNION ALL SELECT * FROM __alkstore_doctor_declined
+  UNION ALL SELECT * FROM __alkstore_doctor_history
+  UNION ALL SELECT * FROM __alkstore_doctor_batches
+  UNION ALL SELECT * FROM __alkstore_doctor_schedules
+  UNION ALL SELECT * FROM __alkstore_doctor_clients
+),
+marked AS MATERIALIZED (
+  SELECT
+    severity, finding, subject, since, detail,
+    replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
+      || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
+    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
+      instr(subject, '/tenant='), 0) AS tenant_at
+  FROM found
+),
+shown AS (
+  SELECT *, CAST(iif(tenant_at, substr(subject, 1, tenant_at - 1), subject) AS TEXT) AS shown_subject FROM marked
+  UNION ALL
+  SELECT NULL, NULL, stream, NULL, NULL, NULL, NULL, stream FROM alkstore_consumers WHERE false
+)
+SELECT
+  severity, finding, shown_subject,
+  CASE
+    WHEN since IS NULL THEN ''
+    WHEN ago < 120 THEN ago || iif(ago = 1, ' second ', ' seconds ')
+    WHEN ago < 7200 THEN (ago / 60) || ' minutes '
+    WHEN ago < 172800 THEN (ago / 3600) || ' hours '
+    ELSE (ago / 86400) || ' days '
+  END || detail || iif(tenant_at, ' (tenant ' || substr(subject, tenant_at + 8) || ')', ''),
+  CASE WHEN instr(remedy, '%command') THEN
+    replace(remedy, '%command',
+      iif(name GLOB '-*', iif(name = subject, '', '--outbox ') || '--exec … -- ', '')
+      || CASE
+        WHEN needs_escapes THEN (
+          WITH RECURSIVE escape_bytes(done, rest) AS (
+            SELECT '', lower(hex(name))
+            UNION ALL
+            SELECT done || '\x' || substr(rest, 1, 2), substr(rest, 3) FROM escape_bytes WHERE rest <> '')
+          SELECT '$''' || done || '''' FROM escape_bytes WHERE rest = '')
+        WHEN name GLOB '[A-Za-z0-9_]*' AND name NOT GLOB '*[^A-Za-z0-9_./:@=+-]*' THEN name
+        ELSE '''' || replace(name, '''', char(39, 92, 39, 39)) || ''''
+      END
+      || iif(name GLOB '-*', '', iif(name = subject, '', ' --outbox') || ' --exec …'))
+  ELSE
+    replace(remedy, '%quoted', iif(needs_escapes, 'CAST(' || quote(CAST(subject AS BLOB)) || ' AS TEXT)', quote(subject)))
+  END
+FROM (
+  SELECT
+    f.*, c.now - f.since AS ago, iif(f.subject GLOB '__alkstore_outbox_*', substr(f.subject, 19), f.subject) AS name,
+    f.subject GLOB '*[' || char(
+      1, 45, 31, 127, 45, 160, 173, 1564, 6158, 8192, 45, 8207, 8232, 45, 8239, 8287, 45, 8303, 12288, 65279, 65529, 45, 65531,
+      917505, 45, 917631) || ']*' AS needs_escapes
+  FROM shown f, __alkstore_clock c)
+ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
+
+
+-- Data migrations from earlier releases
+-- Upgrades from 0.1.0: moves the live jobs to __alkstore_job_2, which adds the column `lapsed`. The column can start at 0,
+-- because an expired lease stays in the row and the next claim records it.
+--
+-- Changes: copies __alkstore_job to __alkstore_job_2, and drops it. SQLite cannot run a statement conditionally, so the old
+-- table is first created empty if it does not exist.
+CREATE TABLE IF NOT EXISTS __alkstore_job (
+  id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, retry_error, ready, due_at);
+
+INSERT INTO __alkstore_job_2 (
+  id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, retry_error, ready, due_at)
+SELECT
+  id, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+  dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, retry_error, ready,
+  -- A job that did not have to wait gets due_at = 0 (see queue/tables.sql).
+  iif(ready = 1 AND claim_expires_at IS NULL AND run_at <= created_at, 0, due_at)
+FROM main.__alkstore_job
+WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2);  -- a caller may have committed a failed upgrade
+
+-- The copy may have failed, for example on a full disk, and the sqlite3 shell may have continued. The recorded error then makes
+-- core/upgraded.sql roll back the DROP. See core/upgrade.sql for the savepoint.
+SAVEPOINT alkstore;
+INSERT INTO __alkstore_install_error
+SELECT 'the upgrade could not copy all rows to the new table' WHERE EXISTS (SELECT 1 FROM main.__alkstore_job WHERE id NOT IN (SELECT id FROM main.__alkstore_job_2));
+DROP TABLE main.__alkstore_job;
+
+-- Upgrades from releases before 0.3.0: moves the schedules to __alkstore_schedule_2, which adds unique_key and serial_key.
+--
+-- Changes: copies __alkstore_schedule to __alkstore_schedule_2, and drops it. The steps are the same as in 0.2.0.sql.
+CREATE TABLE IF NOT EXISTS __alkstore_schedule (
+  name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at);
+
+INSERT INTO __alkstore_schedule_2 (
+  name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at)
+SELECT name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at
+FROM main.__alkstore_schedule
+WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2);  -- a caller may have committed a failed upgrade
+
+-- If the copy failed, the recorded error makes core/upgraded.sql roll back the DROP.
+SAVEPOINT alkstore;
+INSERT INTO __alkstore_install_error
+SELECT 'the upgrade could not copy all rows to the new table'
+WHERE EXISTS (SELECT 1 FROM main.__alkstore_schedule WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2));
+DROP TABLE main.__alkstore_schedule;
+
+-- Upgrade step from 0.11.0 and 0.12.0, which recognized a notice by its payload. Such jobs are marked (see queue/notices.sql),
+-- unless no queue has a setting: reading every payload holds the write lock for seconds in a large file.
+-- alkstore_version still shows the earlier version, so later runs of the installer read no jobs.
+INSERT OR IGNORE INTO main.__alkstore_notice (id)
+SELECT j.id FROM main.alkstore_version v
+CROSS JOIN (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job) j
+WHERE v.version GLOB '0.1[12].*' AND EXISTS (SELECT 1 FROM main.__alkstore_queue_setting)
+  AND coalesce(j.payload, (SELECT p.payload FROM main.__alkstore_payload p WHERE p.id = j.id))
+    GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
+
+INSERT OR IGNORE INTO main.__alkstore_key (id) SELECT id FROM main.__alkstore_notice;
+
+-- Upgrade step from 0.11.0 to 0.13.0, which had no __alkstore_batch. It also rebuilds that table after data loss. If the table has
+-- rows, no children are read. Acked children have left no row, so they are not counted.
+CREATE TABLE __alkstore_old_parent AS
+SELECT parent_id AS id, count(*) AS total FROM main.__alkstore_child
+GROUP BY parent_id LIMIT iif(EXISTS (SELECT 1 FROM main.__alkstore_batch), 0, -1);
+
+INSERT INTO main.__alkstore_batch (id, queue, parent_id, created_at, total)
+SELECT
+  p.id, coalesce(j.queue, d.queue), (SELECT c.parent_id FROM main.__alkstore_child c WHERE c.id = p.id),
+  coalesce(j.created_at, d.created_at), p.total
+FROM main.__alkstore_old_parent p LEFT JOIN main.__alkstore_job_2 j ON j.id = p.id LEFT JOIN main.__alkstore_dead_job d ON d.id = p.id
+WHERE coalesce(j.id, d.id) IS NOT NULL;
+
+-- After data loss, those releases did not restore the row in __alkstore_key that a revived child now needs.
+INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
+SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
+FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY __alkstore_child_parent ON c.parent_id = p.id
+WHERE c.outcome = 'dead' AND (c.id IN (SELECT id FROM main.__alkstore_job_2) OR c.id IN (SELECT id FROM main.__alkstore_dead_job));
+
+-- They also kept the outcome `dead` for a revived child.
+INSERT INTO main.__alkstore_rejoin_batch (id)
+SELECT c.id
+FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY __alkstore_child_parent ON c.parent_id = p.id
+WHERE c.outcome = 'dead' AND EXISTS (SELECT 1 FROM main.__alkstore_job_2 j WHERE j.id = c.id);
+
+DROP TABLE main.__alkstore_old_parent;
+
+
+-- Repairs, the version number and the final check
+-- Makes the remaining rows consistent with tables that the installer had to recreate.
+--
+-- Changes: sqlite_sequence, `ready` of parents and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
+--   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child, __alkstore_batch, __alkstore_status and __alkstore_payload.
+
+-- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
+-- the IDs of recent jobs that have already been acked. GROUP BY NULL yields no row if there is nothing to repair.
+--
+-- A call that could enqueue a notice, such as a claim, recreates a missing counter with the value 0. That counts as missing too.
+DELETE FROM main.sqlite_sequence
+WHERE name = 'alkstore_enqueue' AND seq = 0
+  AND (EXISTS (SELECT 1 FROM main.__alkstore_job_2) OR EXISTS (SELECT 1 FROM main.__alkstore_dead_job)
+    OR EXISTS (SELECT 1 FROM main.__alkstore_attempt) OR EXISTS (SELECT 1 FROM main.__alkstore_ended_batch)
+    OR EXISTS (SELECT 1 FROM main.__alkstore_status));
+INSERT INTO main.sqlite_sequence (name, seq)
+SELECT 'alkstore_enqueue', max(id) + 1000000
+FROM (
+  SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
+  UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child
+  UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_status
+  LIMIT -1)  -- keeps SQLite from copying the conditions below into each max(), which would then scan its table
+WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
+GROUP BY NULL;
+
+-- Restart a lost event counter above the saved offsets, with the same margin. Otherwise consumers would skip the new events.
+INSERT INTO main.sqlite_sequence (name, seq)
+SELECT '__alkstore_event', max(event_offset) + 1000000 FROM main.__alkstore_consumer
+WHERE event_offset > 0 AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = '__alkstore_event')
+  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_event)
+GROUP BY NULL;
+
+-- The remaining statements scan all jobs, so they run only after data loss. SQLite tests EXISTS for each row, so
+-- those on tables with payloads use a range of IDs that is otherwise empty.
+
+-- The key of a lost job would block its serial_key forever.
+DELETE FROM main.__alkstore_key
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- No sweep would delete the progress of a lost job.
+DELETE FROM main.__alkstore_status
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND state IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- Batches need their parents, and a row in __alkstore_key for each job.
+DELETE FROM main.__alkstore_child
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND parent_id NOT IN (SELECT id FROM main.__alkstore_job_2) AND parent_id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+DELETE FROM main.__alkstore_batch
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- Once revived, a dead parent would wait forever for a lost child.
+UPDATE main.__alkstore_child SET outcome = 'cancelled'
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND outcome IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2);
+
+UPDATE main.__alkstore_batch SET parent_id = NULL
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_child);
+
+INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
+SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
+FROM (
+  SELECT id FROM main.__alkstore_child WHERE outcome IS NULL OR id IN (SELECT id FROM main.__alkstore_dead_job)
+  UNION SELECT id FROM main.__alkstore_batch UNION SELECT id FROM main.__alkstore_status WHERE state IS NULL) c
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
+
+-- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.
+DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
+
+-- A blocked job (ready = 2) whose key or children are lost would never be unblocked.
+UPDATE main.__alkstore_job_2 SET ready = (due_at = 0)
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key WHERE serial_key IS NOT NULL)
+  AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
+  AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
+
+-- Before 0.18.0, a released parent did not wait for a revived child.
+UPDATE main.__alkstore_job_2 SET ready = 2
+WHERE id IN (SELECT id FROM main.__alkstore_batch) AND +ready <> 2 AND attempts = released AND EXISTS (
+  SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
+
+-- Another queue's job could reuse a lost job's ID, and occupy its slot.
+UPDATE main.__alkstore_queue_limit SET held = '[]'
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);
+
+-- A tenant whose limits are lost inherits them again at its next claim.
+DELETE FROM main.__alkstore_inherited_limit
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND queue NOT IN (SELECT queue FROM main.__alkstore_queue_limit);
+
+-- A schedule could cancel such a job, or wait for it.
+UPDATE main.__alkstore_schedule_detail SET job_ids = '[]'
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);
+
+DELETE FROM main.__alkstore_payload
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+  AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
+
+-- Every job must have a payload. A lost one becomes the JSON value null.
+INSERT OR IGNORE INTO main.__alkstore_payload (id, payload)
+SELECT id, 'null' FROM (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job)
+WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss') AND payload IS NULL;
+
+DROP TABLE IF EXISTS temp.alkstore_accept_data_loss;
+
+-- The last step of the installer: writes the version number and checks that the installation is complete. The version is
+-- written last so that it never describes a schema that does not exist. See core/upgrade.sql for the savepoint.
+SAVEPOINT alkstore;
+
+-- A failed installer of 0.4.1 or earlier could leave this table behind.
+DROP TABLE IF EXISTS main.__alkstore_refusal;
+
+-- alkstore_version: Shows the `version` of the installed alkstore schema, as text.
+--
+-- Example:
+--   SELECT version FROM alkstore_version;
+DROP VIEW main.alkstore_version;
+CREATE VIEW alkstore_version(version) AS SELECT '0.21.0';
+
+-- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
+-- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the
+-- table into itself violates the uniqueness of rowid if it has any rows, and OR ROLLBACK then aborts the transaction.
+CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
+INSERT INTO __alkstore_install_error SELECT 'the installer failed to create ' || kind || ' ' || name FROM main.__alkstore_missing;
+SELECT json_extract('{}', reason) FROM __alkstore_install_error;
+INSERT OR ROLLBACK INTO __alkstore_install_error(rowid, reason) SELECT rowid, reason FROM __alkstore_install_error;
+DROP TABLE __alkstore_install_error;
+
+
+RELEASE alkstore_install;
+COMMIT;
