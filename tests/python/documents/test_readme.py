@@ -66,10 +66,13 @@ def save_app(page: str, target: str) -> None:
 def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
     expected = ["welcome, account 8"]
     save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
-    install, _make, commands = blocks(README, "sh")
+    setup, commands = blocks(README, "sh")
     if engine == "postgres":
-        run(install.splitlines()[-1].replace(URL, shlex.quote(empty_pg_url)))
-        run("psql -At", *blocks(README, "sql"))
+        [install] = re.findall("^alkstore install .*", setup, re.MULTILINE)
+        run(install.replace(URL, shlex.quote(empty_pg_url)))
+        loop, task = blocks(README, "sql")
+        assert lines(run("psql -At -F ' | '", loop)) == re.findall("-- (.*)", loop)
+        run("psql -At", task)
         expected.insert(0, "welcome, account 7")
     assert run_with_log(commands).splitlines() == expected
 
