@@ -73,7 +73,7 @@ test-packages:
 # The SQLite configurations do not depend on timing, so they run at a low priority beside the rest.
 test-all: test ## Run `make test`, and then the slow tests
 	$(PY) $(INSTALL_PACKAGES) cc
-	$(PY) $(INSTALL_PACKAGES) --optional chromium
+	$(PY) $(INSTALL_PACKAGES) --optional chromium pg_cron
 	$(MAKE) --no-print-directory --jobs=3 quietly-test-sqlite-configurations NICE=19 test-slow
 
 # Apple's make 3.81 lacks this option.
@@ -151,7 +151,7 @@ PYTEST := MAKEFLAGS= $(PY) -m pytest -n 4 --dist loadfile
 # TIER is `slow` or `not slow`. Without it, both tiers run.
 test-python: venv
 	$(PY) $(INSTALL_PACKAGES) sqlite3
-	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer $(if $(filter not,$(TIER)),,chromium)
+	$(PY) $(INSTALL_PACKAGES) --optional pgbouncer $(if $(filter not,$(TIER)),,chromium pg_cron)
 	$(PYTEST) -m '$(if $(TIER),$(TIER) and )not matrix'
 
 # The tests that depend on the server's version, and those that make each of the binding's calls.

@@ -87,12 +87,12 @@ def missing_packages(dependency: str) -> list[str]:
             programs = {"npm": "npm", "javac": "default-jdk-headless"}
             packages = [package for name, package in programs.items() if not shutil.which(name)]
             return packages + [package for package in CLIENT_PACKAGES if not is_installed(package)]
-        case "plpgsql_check" | "plproxy":
+        case "plpgsql_check" | "plproxy" | "pg_cron":
             # Only Debian's servers can load these extensions; the servers from PyPI cannot.
             major = int(os.environ.get("PG") or max(system_servers(), default=0))
             debian = Path(f"/usr/lib/postgresql/{major}/bin/postgres").exists()
             control = Path(f"/usr/share/postgresql/{major}/extension/{dependency}.control")
-            packages = [f"postgresql-{major}-{dependency.replace('_', '-')}"]
+            packages = [f"postgresql-{major}-{dependency.removeprefix('pg_').replace('_', '-')}"]
             return packages if debian and not control.exists() else []
     raise SystemExit(f"unknown dependency: {dependency}")
 
