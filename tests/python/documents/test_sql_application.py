@@ -324,7 +324,7 @@ def start_shop(stack, background_workers):
     return owner
 
 
-def check_shop(owner):
+def check_shop(owner, background_workers):
     # The sweep and the schedule need a second run if the first came right after the installation.
     until(lambda: column(owner, "SELECT queue FROM alkstore.dead_jobs") == ["unserved"], 100)
     until(lambda: column(owner, "SELECT 1 FROM shop.reports"), 100)
@@ -332,7 +332,9 @@ def check_shop(owner):
     check_results(owner)
     until(lambda: column(owner, STATUSES) == ["confirmed", "confirmed"])
     runs = "SELECT DISTINCT command FROM cron.job_run_details WHERE status = %s"
-    until(lambda: len(column(owner, runs, "succeeded")) >= 3)
+    # With background workers, pg_cron 1.4 may log no outcome until the longest job has ended.
+    if background_workers == "off":
+        until(lambda: len(column(owner, runs, "succeeded")) >= 3)
     assert column(owner, runs, "failed") == []
     assert column(owner, "SELECT finding FROM alkstore.doctor WHERE subject ~ 'orders'") == []
 
@@ -341,5 +343,6 @@ def check_shop(owner):
 def test_pg_cron_runs_the_shop_in_both_of_its_modes():
     with ExitStack() as stack:
         # Both servers wait for the same full minute.
-        for owner in [start_shop(stack, "off"), start_shop(stack, "on")]:
-            check_shop(owner)
+        owners = {mode: start_shop(stack, mode) for mode in ("off", "on")}
+        for mode, owner in owners.items():
+            check_shop(owner, mode)
