@@ -16,7 +16,8 @@ RECIPES = {
     for section in PAGE.split("\n## ")
     if (found := blocks(section, "sql"))
 }
-# These three have their own tests.
+# These have their own tests, the first two in test_sweep_all.py and test_postgrest.py.
+del RECIPES["Sweep everything"], RECIPES["Enqueue through PostgREST"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
 CREATE_BATCH, CANCEL_BATCH = RECIPES.pop("Cancel a nested batch")
 PAUSE, RESUME = RECIPES.pop("Pause a schedule and make up a run")
