@@ -40,10 +40,10 @@ def sweep(step, form, target):
 def test_queues_outboxes_and_tenants_are_swept(sweep, store, engine, clock):
     sweep()  # an empty database
     for name in ("it's", "q/tenant=acme"):
-        for kind in (store.queue, store.outbox):
-            kind(name, dead_letter_retention_s=5).enqueue(1, expires_s=5)
+        store.queue(name, dead_letter_retention_s=5).enqueue(1, expires_s=5)
+        store.outbox(name).enqueue(1, expires_s=5)
     store.queue("q").enqueue(2)
-    for dead in (4, 0):
+    for dead in (4, 2):  # the outboxes keep their dead messages
         clock.advance(6)
         sweep()
         assert count(store, engine, "state = 'dead'") == dead
