@@ -22,6 +22,7 @@ def queue(request, store):
 @pytest.fixture
 def page(queue, target):
     code = f'from alkstore.tasks import App\napp = App("app.db")\n{TASKS}'
+    code = "decisions = []\n" + re.sub(r'return ("ship".*)', r"decisions.append(\1)", code)
     if queue.name != "orders":
         code = code.replace("using(", 'using(tenant="acme", ')
         code = code.replace('queue("orders")', f'queue("{queue.name}")')
@@ -30,13 +31,12 @@ def page(queue, target):
 
 
 def test_a_task_runs_at_the_approval_or_the_timeout(page, store, engine, queue):
-    store.queue("orders").set_history(keep_s=2 * DAY)
     assert not page.approve(2)  # too early
     ids = [page.request_approval(order) for order in (1, 2)]
     assert page.approve(1)
-    for results in (["ship", None], ["ship", "cancel"]):
+    for results in (["ship"], ["ship", "cancel"]):
         page.app.worker(burst=True).run()
-        assert [page.decide.get_status(job_id).result for job_id in ids] == results
+        assert page.decisions == results
         queue.reschedule(ids[1], delay_s=0)  # as if the day had passed
     assert [page.approve(1), page.approve(2)] == [False, False]
     assert count(store, engine, "true") == 0
