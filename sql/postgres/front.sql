@@ -5,8 +5,8 @@
 --
 -- Names, arguments and types are read from the shard's catalog. This file defines only which shard each call goes to, and which
 -- queue it notifies. The router must have a PL/Proxy foreign server named `alkstore`, whose options p0, p1 and so on are the
--- shards. The printed script is one transaction, and must be run by a superuser. Run the pipeline again after adding a shard or
--- upgrading the shards. The files in front/ add what is needed to spread a queue's tenants over the shards.
+-- shards. The printed script changes the router in one transaction, and must be run by a superuser. Run the pipeline again after
+-- adding a shard or upgrading the shards. The files in front/ print parts of the script.
 \set QUIET on
 \set ON_ERROR_STOP on
 \pset format unaligned
@@ -50,6 +50,18 @@ BEGIN
   PERFORM set_config('alkstore.known', ARRAY(
     SELECT p.proname FROM pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace
     UNION SELECT v.relname FROM pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace)::text, true);
+END $$;
+
+-- Replacing a view locks it until the script commits, which can deadlock with a worker that reads several views. A view is
+-- therefore left alone unless its definition changes.
+CREATE OR REPLACE PROCEDURE alkstore_front.define_view(name text, query text) LANGUAGE plpgsql
+AS $$
+BEGIN
+  EXECUTE 'CREATE VIEW alkstore_front.candidate AS ' || query;
+  IF pg_get_viewdef(to_regclass('alkstore_front.candidate')) IS DISTINCT FROM pg_get_viewdef(to_regclass(format('alkstore.%I', name))) THEN
+    EXECUTE format('CREATE OR REPLACE VIEW alkstore.%I AS %s', name, query);
+  END IF;
+  DROP VIEW alkstore_front.candidate;
 END $$;
 
 -- For set_notify_default: the router sends the wake-ups, so it keeps that setting itself.
@@ -115,20 +127,9 @@ BEGIN
           'remove its schedules, limits, settings and pause, and run front.sql again.';
     END LOOP;
   END IF;
-  -- Reject shard numbers that are out of range. PL/Proxy would reduce them modulo the number of shards, and the name would be
-  -- separated from its jobs when that shard is added. A shard is in range only once this script has assigned its job IDs.
-  EXECUTE format(
-    $f$CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql AS $body$
-    DECLARE
-      shard bigint := alkstore_front.shard(name);
-    BEGIN
-      IF shard BETWEEN 0 AND %1$s THEN
-        RETURN shard;
-      END IF;
-      RAISE EXCEPTION USING ERRCODE = 'AK001',
-        MESSAGE = format('invalid_name: %%L is routed to shard %%s, but the router has shards 0 to %1$s', name, coalesce(shard::text, 'NULL')),
-        HINT = 'Add the shard and run front.sql again, or correct alkstore_front.shard.';
-    END $body$ $f$, cardinality(shards) - 1);
+  IF to_regproc('alkstore_front.shards') IS NOT NULL THEN
+    PERFORM set_config('alkstore.known_shards', alkstore_front.shards()::text, true);
+  END IF;
   EXECUTE format(
     'CREATE OR REPLACE FUNCTION alkstore_front.shards() RETURNS integer[] STABLE RETURN %L::integer[]',
     ARRAY(SELECT generate_series(0, cardinality(shards) - 1)));
@@ -217,8 +218,8 @@ DECLARE
 BEGIN
   IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
     SELECT FROM alkstore.schedules s
-    WHERE s.name = move_calendar.name AND alkstore_front.shard(alkstore_front.route(s.queue))
-      IS DISTINCT FROM alkstore_front.shard(alkstore_front.route(move_calendar.queue)))
+    WHERE s.name = move_calendar.name AND alkstore_front.placed_shard(s.queue, true)
+      IS DISTINCT FROM alkstore_front.placed_shard(move_calendar.queue, true))
   THEN
     RETURN run_times;
   END IF;
@@ -302,7 +303,8 @@ SELECT format(
   E'DO $$\nBEGIN\n  BEGIN CREATE TYPE %s AS (); EXCEPTION WHEN duplicate_object THEN END;\n%sEND $$;', t.name,
   string_agg(
     format(
-      E'  BEGIN ALTER TYPE %s ADD ATTRIBUTE %I %s%s; EXCEPTION WHEN duplicate_column THEN END;\n',
+      E'  IF NOT EXISTS (SELECT FROM pg_attribute WHERE attrelid = %1$L::regclass AND attname = %2$L) THEN\n'
+      '    ALTER TYPE %1$s ADD ATTRIBUTE %2$I %3$s%4$s;\n  END IF;\n',
       t.name, a.attname, a.atttypid::regtype, ' COLLATE ' || nullif(a.attcollation, 0)::regcollation),
     '' ORDER BY a.attnum))
 FROM pg_catalog.pg_class c
@@ -313,6 +315,7 @@ GROUP BY t.name ORDER BY t.name;
 
 \ir front/spread_calls.sql
 \ir front/spread_views.sql
+\ir front/placement_changes.sql
 \ir front/spread_tenants.sql
 
 -- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
@@ -338,25 +341,27 @@ SELECT format(
 CREATE OR REPLACE FUNCTION alkstore_front.on_shard_%1$s(integer) RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT %2$s FROM alkstore.%1$I; $$;$view$ END || $view$
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
-AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT %2$s FROM alkstore.%1$I; $$;%3$s
-CREATE OR REPLACE VIEW alkstore.%1$I AS SELECT * FROM alkstore_front.view_%1$s() f%5$s;
+AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT %2$s FROM alkstore.%1$I%6$s; $$;%3$s
+CALL alkstore_front.define_view(%1$L, $$SELECT * FROM alkstore_front.view_%1$s() f%5$s$$);
 COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
   v.relname,
   (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_catalog.pg_attribute a WHERE a.attrelid = v.oid),
   format(
     :'outer', 'alkstore_front.view_' || v.relname, '', 'SETOF alkstore_front.' || v.relname, '',
-    format(
+    CASE v.relname WHEN 'doctor' THEN E'RETURN QUERY SELECT * FROM alkstore_front.placement_findings();\n  ' ELSE '' END || format(
       CASE WHEN m.always THEN 'RETURN QUERY ' || m.query ELSE concat(
         E'IF alkstore_front.spreads_any() THEN\n    RETURN QUERY ' || m.query || E';\n    RETURN;\n  END IF;\n  ',
         'RETURN QUERY SELECT * FROM %1$s') END,
       format('alkstore_front.%I() f', v.relname), format('alkstore_front.shards_to_read() shard, alkstore_front.on_shard_%s(shard) f', v.relname))),
-  obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END)
+  obj_description(v.oid, 'pg_class'), CASE v.relname WHEN 'doctor' THEN substring(pg_get_viewdef(v.oid), '( ORDER BY [^\n]*);$') END,
+  CASE v.relname WHEN 'locks' THEN $$ WHERE NOT starts_with(name, '__alkstore_placement_')$$ END)  -- see record_checksum
 FROM pg_catalog.pg_class v, jsonb_to_record(:'spread_views'::jsonb -> v.relname::text) m (always boolean, query text)
 WHERE v.relnamespace = 'alkstore'::regnamespace AND v.relkind = 'v' AND v.relname !~ '^_(?!jobs_by_|postponed_)'
 ORDER BY v.relname;
 
 -- The router evaluates this view itself, because a worker's queues can be on several shards.
-SELECT 'CREATE OR REPLACE VIEW alkstore._held_queues AS' || pg_get_viewdef('alkstore._held_queues'::regclass);
+SELECT format('CALL alkstore_front.define_view(''_held_queues'', %L);', pg_get_viewdef('alkstore._held_queues'::regclass));
+SELECT 'DROP PROCEDURE alkstore_front.define_view;';
 
 -- The calls. Each wrapper has up to five steps: reject a write in a read-only transaction, reject what cannot hold across shards,
 -- call the inner function, send a wake-up notification, and return the result.
@@ -598,4 +603,8 @@ BEGIN
     EXECUTE statement;
   END LOOP;
 END $$;
-COMMIT;$script$;
+COMMIT;
+
+-- Copy the settings that changed meanwhile. Each queue has its own transaction, because workers lock their queues in any order.
+SELECT format('DO %L', format('BEGIN PERFORM alkstore_front.copy_settings(%L); END', queue)) FROM alkstore_front.spread_queues \gexec
+$script$;

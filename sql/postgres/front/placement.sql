@@ -1,7 +1,8 @@
 -- Part of front.sql. Prints the functions that decide which shard has a queue or a job.
 --
 -- A tenant's queue is on the shard of its base queue, the home shard, unless the base queue is spread (spread_tenants.sql). Then:
--- - Each tenant's queue is routed by its full name. The base queue's own jobs stay on the home shard.
+-- - A tenant's queue is on the shard that it is pinned to, or else where the queue's rule puts its full name. The base queue's own
+--   jobs stay on the home shard.
 -- - Every shard has a copy of what tenants inherit: the base queue's pause and settings, and the limits of its prefix.
 -- - The tenant for notices is on every shard, because a notice is enqueued in the transaction in which its job dies.
 --   After spread_notices, so is the base queue itself. Its other jobs are still enqueued on the home shard.
@@ -11,6 +12,28 @@ SELECT $script$
 DO $$
 BEGIN
   CREATE VIEW alkstore_front.spread_queues AS SELECT unnest('{}'::text[]) AS queue, false AS receives_notices;
+EXCEPTION WHEN duplicate_table THEN
+END $$;
+
+-- One row for each spread queue. For the rules, see rule_shard. For holds, see placement_changes.sql.
+CREATE TABLE IF NOT EXISTS alkstore_front.placement (
+  queue          text COLLATE "C" PRIMARY KEY,
+  rule           jsonb NOT NULL,
+  shard_function text,  -- the definition of alkstore_front.shard for which the rule and the pins were chosen
+  epoch          uuid,
+  next_rule      jsonb,  -- holds the tenants that it would route differently
+  held_keys      uuid[] NOT NULL DEFAULT '{}',
+  held_at        timestamptz);
+
+-- The key is a hash, so that no name remains after erase_tenant.
+CREATE TABLE IF NOT EXISTS alkstore_front.pin (key uuid PRIMARY KEY, shard integer NOT NULL, base text COLLATE "C" NOT NULL);
+
+CREATE OR REPLACE FUNCTION alkstore_front.pin_key(queue text) RETURNS uuid IMMUTABLE RETURN md5(queue)::uuid;
+
+-- The current epoch of each queue that is routed by those tables. A snapshot that sees another epoch there is too old to route by.
+DO $$
+BEGIN
+  CREATE VIEW alkstore_front.placement_epochs AS SELECT '{}'::jsonb AS epochs;
 EXCEPTION WHEN duplicate_table THEN
 END $$;
 
@@ -45,18 +68,86 @@ AS $$
     THEN split_part(queue, '/tenant=', 1) ELSE queue END
 $$;
 
--- The name that selects a queue's shard. NULL is routed like the empty name, so that a shard rejects it with the usual error.
-CREATE OR REPLACE FUNCTION alkstore_front.route(queue text) RETURNS text LANGUAGE sql
+CREATE OR REPLACE FUNCTION alkstore_front.name_hash(name text) RETURNS bigint STABLE RETURN ('x' || left(md5(name), 8))::bit(32)::bigint;
+
+-- The shard of a tenant's queue that is not pinned. The rules are:
+--   {}                    alkstore_front.shard decides.
+--   {"from": 2, "to": 3}  The same, but where that function returns the hash modulo 2, use the hash modulo 3.
+--   {"home": true}        The home shard, while the queue is being spread or gathered.
+CREATE OR REPLACE FUNCTION alkstore_front.rule_shard(rule jsonb, queue text) RETURNS bigint LANGUAGE plpgsql
 AS $$
-  SELECT CASE
-    WHEN strpos(queue, '/tenant=') = 0 THEN queue
-    WHEN alkstore_front.is_spread(split_part(queue, '/tenant=', 1)) THEN alkstore_front.spread_route(queue)
-    ELSE coalesce(split_part(queue, '/tenant=', 1), '')
-  END
-$$;
+DECLARE
+  shard bigint := alkstore_front.shard(CASE WHEN rule = '{"home": true}' THEN split_part(queue, '/tenant=', 1) ELSE queue END);
+  hash bigint := alkstore_front.name_hash(queue);
+BEGIN
+  RETURN CASE WHEN shard = hash % (rule -> 'from')::integer THEN hash % (rule -> 'to')::integer ELSE shard END;
+END $$;
+
+-- A queue's shard, which may be out of range. With `waits`, a tenant that is held gets its shard only when the hold has ended.
+-- NULL is routed like the empty name, so that a shard rejects it with the usual error.
+CREATE OR REPLACE FUNCTION alkstore_front.placed_shard(queue text, waits boolean DEFAULT false) RETURNS bigint LANGUAGE plpgsql
+AS $$
+DECLARE
+  base_queue text := coalesce(split_part(queue, '/tenant=', 1), '');
+  current_epoch uuid;
+  tenant_key uuid;
+  place record;
+  answer bigint;
+BEGIN
+  IF queue IS NULL OR queue = base_queue THEN
+    RETURN alkstore_front.shard(base_queue);
+  END IF;
+  SELECT e.epochs ->> base_queue INTO current_epoch
+  FROM alkstore_front.spread_queues s, alkstore_front.placement_epochs e WHERE s.queue = base_queue;
+  IF NOT FOUND OR alkstore_front.spread_route(queue) = base_queue THEN
+    RETURN alkstore_front.shard(base_queue);
+  ELSIF current_epoch IS NULL THEN
+    RETURN alkstore_front.shard(queue);
+  END IF;
+  tenant_key := alkstore_front.pin_key(queue);
+  LOOP
+    SELECT p.rule, p.next_rule, p.held_keys, p.held_at, (SELECT n.shard FROM alkstore_front.pin n WHERE n.key = tenant_key) AS pinned
+    INTO place FROM alkstore_front.placement p WHERE p.queue = base_queue AND p.epoch = current_epoch;
+    IF NOT FOUND THEN
+      RAISE serialization_failure
+        USING MESSAGE = format('the placement of %L has changed since this transaction began', base_queue), HINT = 'Retry the transaction.';
+    END IF;
+    answer := coalesce(place.pinned, alkstore_front.rule_shard(place.rule, queue));
+    IF NOT waits OR tenant_key <> ALL (place.held_keys) AND (
+      place.next_rule IS NULL OR place.pinned IS NOT NULL AND place.next_rule <> '{"home": true}'
+      OR answer = alkstore_front.rule_shard(place.next_rule, queue))
+    THEN
+      RETURN answer;
+    END IF;
+    -- The time counts from the start of the hold, so that an interrupted change does not keep stalling workers.
+    IF clock_timestamp() NOT BETWEEN place.held_at AND place.held_at + interval '5 seconds'
+      OR current_setting('transaction_isolation') <> 'read committed'
+    THEN
+      RAISE serialization_failure USING MESSAGE = format('the shard of %L is being changed', queue),
+        HINT = 'Retry the call. If the error persists, see alkstore.doctor.';
+    END IF;
+    PERFORM pg_sleep(0.02);
+  END LOOP;
+END $$;
+
+-- Rejects shard numbers that are out of range. PL/Proxy would reduce them modulo the number of shards, and the name would be
+-- separated from its jobs when that shard is added. A shard is in range only once front.sql has assigned its job IDs.
+CREATE OR REPLACE FUNCTION alkstore_front.in_range(name text, shard bigint) RETURNS bigint LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF shard = ANY (alkstore_front.shards()) THEN
+    RETURN shard;
+  END IF;
+  RAISE EXCEPTION 'invalid_name: % is routed to shard %, but the router has shards 0 to %',
+    quote_nullable(name), coalesce(shard::text, 'NULL'), cardinality(alkstore_front.shards()) - 1
+    USING ERRCODE = 'AK001', HINT = 'Add the shard and run front.sql again, or correct alkstore_front.shard.';
+END $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigint LANGUAGE plpgsql
+AS $$ BEGIN RETURN alkstore_front.in_range(name, alkstore_front.shard(name)); END $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.queue_shard(queue text) RETURNS integer LANGUAGE plpgsql
-AS $$ BEGIN RETURN alkstore_front.checked_shard(alkstore_front.route(queue)); END $$;
+AS $$ BEGIN RETURN alkstore_front.in_range(queue, alkstore_front.placed_shard(queue, true)); END $$;
 
 -- Any queue is NULL for get_status, and __alkstore_any for get_job, get_history and get_batch.
 CREATE OR REPLACE FUNCTION alkstore_front.job_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql
@@ -66,7 +157,7 @@ BEGIN
   IF (queue IS NULL OR alkstore_front.is_everywhere(queue)) AND job_id / alkstore_front.id_range() = ANY (alkstore_front.shards()) THEN
     RETURN job_id / alkstore_front.id_range();
   END IF;
-  RETURN alkstore_front.checked_shard(alkstore_front.route(queue));
+  RETURN alkstore_front.queue_shard(queue);
 END $$;
 
 -- The shards of these jobs. Without jobs it is the home shard, which then checks the call's arguments.
@@ -81,7 +172,7 @@ CREATE OR REPLACE FUNCTION alkstore_front.notices_arrive(queue text, notice_queu
 AS $$
   SELECT notice_queue IS NULL OR alkstore_front.is_everywhere(notice_queue)
     OR NOT alkstore_front.has_copied_settings(queue)
-      AND alkstore_front.shard(alkstore_front.route(queue)) = alkstore_front.shard(alkstore_front.route(notice_queue))
+      AND alkstore_front.placed_shard(queue, true) = alkstore_front.placed_shard(notice_queue, true)
 $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.check_notice_queue(queue text, notice_queue text) RETURNS void LANGUAGE plpgsql

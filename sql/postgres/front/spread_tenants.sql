@@ -1,5 +1,6 @@
 -- Part of front.sql. Prints spread_tenants, which spreads a queue's tenants over the shards (placement.sql), spread_notices, and
--- gather_tenants, which undoes both. They move no data, so they refuse if a tenant would be separated from its data.
+-- gather_tenants, which undoes both. They move no data: spreading pins tenants to the shard that has their data, and gathering
+-- refuses if a tenant would be separated from it.
 SELECT $script$
 -- What a shard stores for the tenants' queues, and the base queue's jobs, apart from the copies that copy_settings makes.
 CREATE OR REPLACE FUNCTION alkstore_front.stored_tenants(shard integer, base text, OUT queue text, OUT holds text)
@@ -54,20 +55,83 @@ BEGIN
   PERFORM FROM unnest(others) s, alkstore_front.write_settings(s, base, settings);
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore_front.refuse_stranded(base text, spread boolean) RETURNS void LANGUAGE plpgsql
+-- Rows that only refer to a tenant's queue. They keep a tenant on its shard, but do not prevent gather_tenants.
+CREATE OR REPLACE FUNCTION alkstore_front.referenced_tenants(shard integer, base text) RETURNS SETOF text LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON $1;
+  SELECT DISTINCT t.queue FROM (
+    SELECT queue FROM alkstore._receipt UNION ALL SELECT queue FROM alkstore._child
+    UNION ALL SELECT queue FROM alkstore._queue_limit UNION ALL SELECT notice_queue FROM alkstore._queue_setting) t
+  WHERE t.queue >= $2 || '/tenant=' AND t.queue < $2 || '/tenant>';
+$$;
+
+-- The shard on which each tenant with data stays, unless it is pinned already. If several shards have its data, history counts
+-- least, and then the current route decides.
+CREATE OR REPLACE FUNCTION alkstore_front.locate_tenants(base text) RETURNS TABLE (queue text, shard integer, is_routed boolean) LANGUAGE sql
+AS $$
+  SELECT DISTINCT ON (t.queue) t.queue, s, s IS NOT DISTINCT FROM alkstore_front.placed_shard(t.queue) AS is_routed
+  FROM unnest(alkstore_front.shards()) s, LATERAL (
+    SELECT * FROM alkstore_front.stored_tenants(s, $1) UNION SELECT r, 'history' FROM alkstore_front.referenced_tenants(s, $1) r) t
+  WHERE alkstore_front.spread_route(t.queue) <> $1
+    AND (SELECT n.shard FROM alkstore_front.pin n WHERE n.key = alkstore_front.pin_key(t.queue)) IS NULL
+  ORDER BY t.queue, t.holds = 'history', is_routed DESC, s
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.shard_function() RETURNS text LANGUAGE sql SET search_path = pg_catalog, pg_temp
+AS $$ SELECT coalesce(pg_get_function_sqlbody(p.oid), p.prosrc) FROM pg_proc p WHERE p.oid = to_regproc('alkstore_front.shard') $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.sample_tenants(base text) RETURNS SETOF text LANGUAGE sql
+AS $$ SELECT base || '/tenant=' || n FROM generate_series(1, 32 * cardinality(alkstore_front.shards())) n $$;
+
+-- The rule that lets new tenants use all shards, or {} if the operator's alkstore_front.shard may place this queue's tenants.
+-- Samples cannot show that a function has no special case for some tenant. So its definition must also use the name only as
+-- router.md does: to hash it, or to compare it with the names and prefixes of other queues.
+CREATE OR REPLACE FUNCTION alkstore_front.widest_rule(base text) RETURNS jsonb LANGUAGE plpgsql
 AS $$
 DECLARE
+  definition text := alkstore_front.shard_function();
+  shards integer := cardinality(alkstore_front.shards());
+  known_uses CONSTANT text := concat_ws('|',
+    'md5[(]name[)], 8', 'CASE name', 'name = (ANY [(]ARRAY.)?''', 'starts_with[(]name, ''[^''/]+/',
+    'name ~~ ''[[:alnum:]-]+/', '"substring"[(]name, ''\^[[:alnum:]_-]+/[^''|]*''');
+BEGIN
+  IF strpos(definition, replace(split_part(base, '/', 1), '''', '''''') || '/') = 0 AND definition ~ 'md5[(]name[)]|^RETURN 0$'
+    AND regexp_replace(definition, known_uses, '', 'g') !~* '[[:<:]]name[[:>:]]|[$]1'
+  THEN
+    FOR modulus IN 1 .. shards - 1 LOOP
+      IF NOT EXISTS (
+        SELECT FROM alkstore_front.sample_tenants(base) t WHERE alkstore_front.shard(t) IS DISTINCT FROM alkstore_front.name_hash(t) % modulus)
+      THEN
+        RETURN jsonb_build_object('from', modulus, 'to', shards);
+      END IF;
+    END LOOP;
+  END IF;
+  RETURN '{}';
+END $$;
+
+-- The number of shards that alkstore_front.shard gives to sample tenants, or NULL if it rejects their names.
+CREATE OR REPLACE FUNCTION alkstore_front.sampled_shards(base text) RETURNS bigint LANGUAGE plpgsql
+AS $$
+BEGIN
+  RETURN (SELECT nullif(count(DISTINCT alkstore_front.shard(t)), 0) FROM alkstore_front.sample_tenants(base) t);
+EXCEPTION WHEN OTHERS THEN
+  RETURN NULL;
+END $$;
+
+DROP FUNCTION IF EXISTS alkstore_front.refuse_stranded(text, boolean);  -- before 0.21.0
+CREATE OR REPLACE FUNCTION alkstore_front.refuse_stranded(base text) RETURNS void LANGUAGE plpgsql
+AS $$
+DECLARE
+  home integer := alkstore_front.checked_shard(base);
   stray record;
 BEGIN
-  SELECT s AS shard, t.queue, t.holds, target INTO stray
-  FROM unnest(alkstore_front.shards()) s, alkstore_front.stored_tenants(s, base) t,
-    alkstore_front.checked_shard(CASE WHEN spread THEN alkstore_front.spread_route(t.queue) ELSE base END) target
-  WHERE target <> s AND NOT (spread AND t.queue IN (base, base || '/tenant=__alkstore_notices'))
+  SELECT s AS shard, t.queue, t.holds INTO stray
+  FROM unnest(array_remove(alkstore_front.shards(), home)) s, alkstore_front.stored_tenants(s, base) t
   ORDER BY t.queue, t.holds LIMIT 1;
   IF FOUND THEN
-    RAISE EXCEPTION 'shard % holds % of %, which would be routed to shard %', stray.shard, stray.holds, quote_literal(stray.queue), stray.target
+    RAISE EXCEPTION 'shard % holds % of %, which would be routed to shard %', stray.shard, stray.holds, quote_literal(stray.queue), home
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Nothing was changed. Finish or delete the tenants'' jobs, and remove '
-        'their history, schedules, limits, settings and pauses. Or keep them on their shard in alkstore_front.shard.';
+        'their history, schedules, limits, settings and pauses.';
   END IF;
 END $$;
 
@@ -97,12 +161,103 @@ BEGIN
   END LOOP;
 END $$;
 
--- Calls on all queues wait behind the view's lock, hence the timeout, and the first check before the lock is taken.
-CREATE OR REPLACE FUNCTION alkstore_front.place_tenants(base text, spread boolean, notices boolean) RETURNS boolean LANGUAGE plpgsql
-SET search_path = pg_catalog, pg_temp SET lock_timeout = '2s'
+CREATE OR REPLACE FUNCTION alkstore_front.list_as_spread(base text, spread boolean, notices boolean) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  EXECUTE (
+    SELECT format(
+      'CREATE OR REPLACE VIEW alkstore_front.spread_queues AS SELECT unnest(%L::text[]) AS queue, unnest(%L::boolean[]) AS receives_notices',
+      array_agg(q.queue ORDER BY q.queue), array_agg(q.receives_notices ORDER BY q.queue))
+    FROM (SELECT * FROM alkstore_front.spread_queues s WHERE s.queue <> base UNION ALL SELECT base, notices WHERE spread) q);
+END $$;
+
+-- The steps of place_tenants (placement_changes.sql). `change` has the new rule, and the arguments `spread` and `notices`.
+
+-- Changes no route. The tenants that have data are pinned first, so that the hold does not delay them.
+CREATE OR REPLACE FUNCTION alkstore_front.step_hold_queue(base text, change jsonb) RETURNS jsonb LANGUAGE plpgsql
 AS $$
 DECLARE
-  changes boolean;
+  spread boolean := change -> 'spread';
+BEGIN
+  IF spread THEN
+    INSERT INTO alkstore_front.pin
+    SELECT alkstore_front.pin_key(t.queue), t.shard, base FROM alkstore_front.locate_tenants(base) t
+    WHERE t.is_routed AND t.shard IS DISTINCT FROM alkstore_front.rule_shard(change -> 'rule', t.queue);
+  ELSE
+    PERFORM alkstore_front.refuse_stranded(base);
+  END IF;
+  INSERT INTO alkstore_front.placement (queue, rule) VALUES (base, '{"home": true}') ON CONFLICT DO NOTHING;
+  PERFORM alkstore_front.begin_hold(base);
+  PERFORM alkstore_front.list_as_spread(base, true, (change -> 'notices')::boolean);
+  BEGIN  -- Try the new placement, and roll it back.
+    UPDATE alkstore_front.placement p SET rule = change -> 'rule', next_rule = NULL WHERE p.queue = base;
+    PERFORM alkstore_front.list_as_spread(base, false, false) WHERE NOT spread;
+    PERFORM alkstore_front.refuse_settings(base, spread);
+    RAISE SQLSTATE 'AKTRY';
+  EXCEPTION WHEN SQLSTATE 'AKTRY' THEN
+  END;
+  UPDATE alkstore_front.placement p SET next_rule = change -> 'rule' WHERE p.queue = base;
+  RETURN NULL;
+END $$;
+
+-- Returns the shard of every tenant that has a pin or data.
+CREATE OR REPLACE FUNCTION alkstore_front.step_scan(base text, change jsonb) RETURNS jsonb LANGUAGE sql
+AS $$
+  SELECT jsonb_agg(t) FROM (
+    SELECT n.key, n.shard, NULL AS queue, true AS needs_pin FROM alkstore_front.pin n WHERE n.base = $1
+    UNION ALL
+    SELECT alkstore_front.pin_key(l.queue), l.shard, l.queue, l.shard IS DISTINCT FROM alkstore_front.rule_shard(change -> 'rule', l.queue)
+    FROM alkstore_front.locate_tenants($1) l) t
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.step_copy_settings(base text, change jsonb) RETURNS jsonb LANGUAGE sql
+AS $$ SELECT NULL::jsonb FROM alkstore_front.copy_settings(base) $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.step_switch(base text, change jsonb) RETURNS jsonb LANGUAGE sql
+AS $$
+  DELETE FROM alkstore_front.pin n WHERE n.base = $1 AND change -> 'spread' = 'false';
+  INSERT INTO alkstore_front.pin SELECT e.key::uuid, e.value::integer, $1 FROM jsonb_each(change -> 'pins') e ON CONFLICT DO NOTHING;
+  UPDATE alkstore_front.placement p SET rule = change -> 'rule', next_rule = NULL, shard_function = alkstore_front.shard_function()
+  WHERE p.queue = $1 RETURNING NULL::jsonb;
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.step_release_queue(base text, change jsonb) RETURNS jsonb LANGUAGE sql
+AS $$ UPDATE alkstore_front.placement p SET next_rule = NULL WHERE p.queue = base RETURNING NULL::jsonb $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.step_gather(base text, change jsonb) RETURNS jsonb LANGUAGE sql
+AS $$
+  SELECT alkstore_front.list_as_spread(base, false, false), alkstore_front.set_epoch(base, NULL);
+  DELETE FROM alkstore_front.placement p WHERE p.queue = base RETURNING NULL::jsonb;
+$$;
+
+-- Combines the routers' scans.
+CREATE OR REPLACE FUNCTION alkstore_front.choose_pins(base text, change jsonb) RETURNS jsonb LANGUAGE plpgsql
+AS $$
+DECLARE
+  pins jsonb;
+  disputed text;
+BEGIN
+  SELECT jsonb_object_agg(g.key, g.shard) FILTER (WHERE g.needs_pin), min(g.name) FILTER (WHERE g.differs) INTO pins, disputed
+  FROM (
+    SELECT t.key, min(t.shard) AS shard, min(t.shard) <> max(t.shard) AS differs, bool_or(t.needs_pin) AS needs_pin,
+      coalesce(quote_literal(min(t.queue)), 'the queue whose name has the MD5 hash ' || replace(t.key::text, '-', '')) AS name
+    FROM alkstore_front.on_routers('scan', base, change) r, jsonb_to_recordset(r) t (key uuid, shard integer, queue text, needs_pin boolean)
+    GROUP BY t.key) g;
+  IF disputed IS NOT NULL THEN
+    RAISE EXCEPTION 'the routers have % on different shards', disputed USING ERRCODE = 'object_not_in_prerequisite_state',
+      HINT = 'Finish its jobs, choose its shard with alkstore_front.move_tenant, and repeat this call.';
+  END IF;
+  RETURN coalesce(pins, '{}');
+END $$;
+
+-- Calls on all queues wait behind the view's lock, hence the timeout.
+CREATE OR REPLACE FUNCTION alkstore_front.place_tenants(base text, spread boolean, notices boolean) RETURNS boolean LANGUAGE plpgsql
+SET search_path = pg_catalog, pg_temp SET lock_timeout = '2s' SET jit = off
+AS $$
+DECLARE
+  new_rule jsonb;
+  change jsonb;
+  was record;
   hint text;
 BEGIN
   base := alkstore._check_public_name('queue', base);
@@ -110,26 +265,58 @@ BEGIN
     RAISE EXCEPTION 'invalid_name: queue must be a base queue of at most 229 bytes, without /tenant= in its name'
       USING ERRCODE = 'AK001', HINT = format('The value is %L.', base);
   END IF;
-  PERFORM pg_advisory_xact_lock(hashtextextended('alkstore.spread_queues', 0));
-  changes := alkstore_front.is_spread(base) <> spread OR notices AND NOT alkstore_front.receives_notices(base);
-  IF changes THEN
-    PERFORM alkstore_front.refuse_stranded(base, spread);
-    EXECUTE (
-      SELECT format(
-        'CREATE OR REPLACE VIEW alkstore_front.spread_queues AS SELECT unnest(%L::text[]) AS queue, unnest(%L::boolean[]) AS receives_notices',
-        array_agg(q.queue ORDER BY q.queue), array_agg(q.receives_notices ORDER BY q.queue))
-      FROM (SELECT * FROM alkstore_front.spread_queues s WHERE s.queue <> base UNION ALL SELECT base, notices WHERE spread) q);
-    PERFORM alkstore_front.refuse_stranded(base, spread), alkstore_front.refuse_settings(base, spread);
+  PERFORM alkstore_front.lock_placement();
+  new_rule := CASE WHEN spread THEN alkstore_front.widest_rule(base) ELSE '{"home": true}' END;
+  SELECT
+    bool_or(s.next_rule IS NOT NULL) AS held, bool_or(s.held_keys <> '{}') AS moving, bool_or(s.receives_notices) AS receives_notices,
+    min(s.checksum) AS checksum,
+    count(DISTINCT s.checksum) > 1 OR bool_or(CASE
+      WHEN spread THEN s.rule IS DISTINCT FROM new_rule OR s.next_rule IS NOT NULL OR s.has_new_function OR notices AND NOT s.receives_notices
+      ELSE s.rule IS NOT NULL END) AS outdated
+  INTO was FROM alkstore_front.router_states(base) s;
+  IF was.moving THEN
+    RAISE EXCEPTION 'the move of a tenant of % is unfinished', quote_literal(base)
+      USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'First repeat that call of alkstore_front.move_tenant.';
+  ELSIF NOT spread AND NOT was.outdated THEN
+    PERFORM alkstore_front.record_checksum(base, 0);
+    RETURN false;
   END IF;
-  IF changes OR spread THEN
-    PERFORM alkstore_front.last_id(s, alkstore_front.id_range()) FROM unnest(alkstore_front.shards()) s;  -- job_shard relies on it
-    PERFORM alkstore_front.copy_settings(base);
+  PERFORM alkstore_front.last_id(s, alkstore_front.id_range()) FROM unnest(alkstore_front.shards()) s;  -- job_shard relies on it
+  IF was.outdated THEN
+    change := jsonb_build_object('rule', new_rule, 'spread', spread, 'notices', notices OR was.receives_notices);
+    BEGIN
+      PERFORM alkstore_front.on_routers('hold_queue', base, change);
+      IF spread THEN
+        change := change || jsonb_build_object('pins', alkstore_front.choose_pins(base, change));
+        PERFORM alkstore_front.on_routers('copy_settings', base, NULL);
+      ELSE
+        PERFORM alkstore_front.refuse_stranded(base);
+      END IF;
+    EXCEPTION WHEN OTHERS OR query_canceled THEN
+      -- An earlier attempt may have switched some routers, and then the others must keep their hold.
+      PERFORM alkstore_front.undo_on_routers('release_queue', base, NULL) WHERE NOT was.held;
+      RAISE;
+    END;
+    PERFORM alkstore_front.on_routers('switch', base, change);
+    IF NOT spread THEN
+      PERFORM alkstore_front.on_routers('gather', base, NULL);
+    ELSIF new_rule = '{}' AND change -> 'pins' = '{}' AND alkstore_front.listed_routers() = 0 THEN
+      PERFORM alkstore_front.set_epoch(base, NULL);  -- routing needs no table
+    END IF;
   END IF;
-  RETURN changes;
+  IF NOT (spread AND was.outdated) THEN
+    PERFORM alkstore_front.on_routers('copy_settings', base, NULL);
+  END IF;
+  IF new_rule = '{}' AND alkstore_front.sampled_shards(base) < cardinality(alkstore_front.shards()) THEN
+    RAISE WARNING 'alkstore_front.shard places the tenants of %, and does not seem to use every shard', quote_literal(base)
+      USING HINT = 'To change that, replace the function and call spread_tenants in one transaction.';
+  END IF;
+  PERFORM alkstore_front.record_placement(base, was.checksum);
+  RETURN was.outdated;
 EXCEPTION
   WHEN lock_not_available THEN
     RAISE lock_not_available USING MESSAGE = format('cannot place the tenants of %L while another transaction uses the router', base),
-      HINT = 'Repeat the call when that transaction has ended.';
+      DETAIL = SQLERRM, HINT = 'Repeat the call when that transaction has ended, in a transaction of its own.';
   WHEN OTHERS THEN
     GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
     PERFORM alkstore_front.raise_again(SQLSTATE, SQLERRM, hint);
@@ -138,7 +325,7 @@ END $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.spread_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, false);
 COMMENT ON FUNCTION alkstore_front.spread_tenants IS
-'Routes each tenant of `queue` by its full name, and copies the queue''s settings to every shard. Returns false if it was already spread.';
+'Lets new tenants of `queue` use every shard, and copies its settings there. Tenants with data stay. Returns false if that was done already.';
 
 CREATE OR REPLACE FUNCTION alkstore_front.spread_notices(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, true);
 COMMENT ON FUNCTION alkstore_front.spread_notices IS
@@ -147,6 +334,15 @@ COMMENT ON FUNCTION alkstore_front.spread_notices IS
 CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, false, false);
 COMMENT ON FUNCTION alkstore_front.gather_tenants IS 'Undoes spread_tenants and spread_notices. Returns false if `queue` was not spread.';
 
+-- The queues that a router before 0.21.0 has spread.
+INSERT INTO alkstore_front.placement (queue, rule, shard_function)
+SELECT s.queue, '{}', alkstore_front.shard_function() FROM alkstore_front.spread_queues s ON CONFLICT DO NOTHING;
+
 -- A new shard needs the settings before it gets tenants.
-DO $$ BEGIN PERFORM alkstore_front.copy_settings(s.queue) FROM alkstore_front.spread_queues s; END $$;
+DO $$
+BEGIN
+  PERFORM alkstore_front.write_settings(s, q.queue, alkstore_front.read_settings(alkstore_front.queue_shard(q.queue), q.queue))
+  FROM alkstore_front.spread_queues q, unnest(alkstore_front.shards()) s
+  WHERE s <> ALL (nullif(current_setting('alkstore.known_shards', true), '')::integer[]);
+END $$;
 $script$;

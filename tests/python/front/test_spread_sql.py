@@ -137,18 +137,30 @@ def test_settings_are_copied_and_removed_again(select: Select, shards: list[str]
     assert [rows(shard, STORED) for shard in shards] == [settings, []]
 
 
-def test_a_queue_is_not_spread_if_that_would_lose_anything(
-    select: Select, shards: list[str]
-) -> None:
+def test_a_tenant_with_any_data_stays_on_its_shard(select: Select) -> None:
     select(f"set_history('b', 60), schedule('near', '@every 1h', '{NEAR}', '1')")
+    names = "q FROM generate_series(1, 40) i, concat('b/tenant=', i) q"
+    far = [name for (name,) in select(f"{names} WHERE alkstore_front.shard(q) = 1")]
+    calls = [
+        "enqueue('{0}', '1')",
+        "cancel('{0}', enqueue('{0}', '1'))",
+        "schedule('s', '@every 1h', '{0}', '1')",
+        "pause('{0}')",
+        "set_limit('{0}', 1)",
+        "set_history('{0}', 1)",
+        f"set_dead_notice('{NEAR}', '{{0}}')",
+    ]
+    for call, queue in zip(calls, far, strict=False):
+        select(call.format(queue))
+    select("set_history('b')")
+    kill_a_job(select, far[len(calls)])
+    select(SPREAD)
+    moved = select(f"{names} WHERE alkstore_front.queue_shard(q) = 1")
+    assert [name for (name,) in moved] == far[len(calls) + 1 :] != []
+
+
+def test_a_queue_is_not_spread_if_a_setting_cannot_hold(select: Select, shards: list[str]) -> None:
     for call, reason, undo in [
-        (f"enqueue('{FAR}', '1')", "holds jobs", f"fail(queue, 1, 1) FROM claim('{FAR}', 'w')"),
-        ("1", "holds dead jobs", f"discard('{FAR}', 1)"),
-        (f"cancel('{FAR}', enqueue('{FAR}', '1'))", "holds history", "purge_history('b', 0)"),
-        (f"schedule('s', '@every 1h', '{FAR}', '1')", "a schedule", "unschedule('s')"),
-        (f"pause('{FAR}')", "a pause", f"resume('{FAR}')"),
-        (f"set_limit('{FAR}', 1)", "a limit", f"set_limit('{FAR}')"),
-        (f"set_history('{FAR}', 1)", "holds settings", f"set_history('{FAR}')"),
         ("set_shared_limit('b', 1)", "a shared limit", "set_shared_limit('b')"),
         (f"set_limit('{NOTICES}', 1)", "has a limit", f"set_limit('{NOTICES}')"),
         ("set_dead_notice('b', 'b')", "sends its notices", "set_dead_notice('b')"),
@@ -275,8 +287,8 @@ def test_spreading_waits_for_calls_in_flight(pg_url: str, select: Select) -> Non
         waiting = "SELECT FROM pg_locks WHERE pg_backend_pid() = ANY (pg_blocking_pids(pid))"
         until(lambda: producer.execute(waiting).rowcount)
         producer.execute(f"SELECT alkstore.enqueue('{FAR}', '1')")
-    with pytest.raises(ObjectNotInPrerequisiteState, match="holds jobs"):
-        spreading.result()
+    assert spreading.result() == [(True,)]
+    assert select(f"job_id FROM claim('{FAR}', 'w')") == [(2,)]
 
 
 def test_an_old_snapshot_uses_the_new_placement(pg_url: str, select: Select) -> None:
