@@ -72,7 +72,8 @@ CREATE OR REPLACE FUNCTION alkstore_front.name_hash(name text) RETURNS bigint ST
 
 -- The shard of a tenant's queue that is not pinned. The rules are:
 --   {}                    alkstore_front.shard decides.
---   {"from": 2, "to": 3}  The same, but where that function returns the hash modulo 2, use the hash modulo 3.
+--   {"from": 2, "to": 3}  The same, but where that function returns the hash modulo 2, use the hash modulo 3. "except" has
+--                         the keys of the tenants that the function names.
 --   {"home": true}        The home shard, while the queue is being spread or gathered.
 CREATE OR REPLACE FUNCTION alkstore_front.rule_shard(rule jsonb, queue text) RETURNS bigint LANGUAGE plpgsql
 AS $$
@@ -80,6 +81,9 @@ DECLARE
   shard bigint := alkstore_front.shard(CASE WHEN rule = '{"home": true}' THEN split_part(queue, '/tenant=', 1) ELSE queue END);
   hash bigint := alkstore_front.name_hash(queue);
 BEGIN
+  IF rule -> 'except' IS NOT NULL AND rule -> 'except' @> to_jsonb(alkstore_front.pin_key(queue)) THEN
+    RETURN shard;
+  END IF;
   RETURN CASE WHEN shard = hash % (rule -> 'from')::integer THEN hash % (rule -> 'to')::integer ELSE shard END;
 END $$;
 

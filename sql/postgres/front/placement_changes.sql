@@ -147,10 +147,11 @@ AS $$
 $$;
 
 -- PL/Proxy sends only SELECT statements, so the checksum is stored where a function can write: as the owner of a reserved lock.
+-- A queue that was never spread gets none. The test is a sum, because the planner could drop the release from an OR.
 CREATE OR REPLACE FUNCTION alkstore_front.record_checksum(text, bigint) RETURNS boolean LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON 0;
-  SELECT CASE WHEN count(alkstore._release_lock(l.name, l.owner)) > 0 OR $2 <> 0
+  SELECT CASE WHEN count(alkstore._release_lock(l.name, l.owner)) + $2 > 0
     THEN alkstore._acquire_lock('__alkstore_placement_' || $1, $2::text, 2147483647) END
   FROM alkstore._lock l WHERE l.name = '__alkstore_placement_' || $1;
 $$;
@@ -210,7 +211,7 @@ AS $$
 DECLARE
   base text := split_part(queue, '/tenant=', 1);
 BEGIN
-  IF (SELECT bool_or(s.rule IS NULL OR s.next_rule IS NOT NULL) FROM alkstore_front.router_states(base) s) THEN
+  IF (SELECT bool_or(s.rule IS NULL OR s.rule = '{"home": true}' OR s.next_rule IS NOT NULL) FROM alkstore_front.router_states(base) s) THEN
     RAISE EXCEPTION '% is not spread, or its last change of placement is unfinished', quote_literal(base)
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = format('First run SELECT alkstore_front.spread_tenants(%L).', base);
   END IF;

@@ -85,7 +85,7 @@ AS $$ SELECT base || '/tenant=' || n FROM generate_series(1, 32 * cardinality(al
 
 -- The rule that lets new tenants use all shards, or {} if the operator's alkstore_front.shard may place this queue's tenants.
 -- Samples cannot show that a function has no special case for some tenant. So its definition must also use the name only as
--- router.md does: to hash it, or to compare it with the names and prefixes of other queues.
+-- router.md does: to hash it, or to compare it with whole names or with the prefixes of other queues.
 CREATE OR REPLACE FUNCTION alkstore_front.widest_rule(base text) RETURNS jsonb LANGUAGE plpgsql
 AS $$
 DECLARE
@@ -94,15 +94,20 @@ DECLARE
   known_uses CONSTANT text := concat_ws('|',
     'md5[(]name[)], 8', 'CASE name', 'name = (ANY [(]ARRAY.)?''', 'starts_with[(]name, ''[^''/]+/',
     'name ~~ ''[[:alnum:]-]+/', '"substring"[(]name, ''\^[[:alnum:]_-]+/[^''|]*''');
+  whole_name CONSTANT text := '(?:WHEN|name =) ''([^'']*)''::text(?: THEN|[)])';
+  named text[] := ARRAY(SELECT m[1] FROM regexp_matches(definition, whole_name, 'g') m WHERE starts_with(m[1], base || '/tenant='));
 BEGIN
-  IF strpos(definition, replace(split_part(base, '/', 1), '''', '''''') || '/') = 0 AND definition ~ 'md5[(]name[)]|^RETURN 0$'
+  IF strpos(regexp_replace(definition, whole_name, '', 'g'), replace(split_part(base, '/', 1), '''', '''''') || '/') = 0
+    AND definition ~ 'md5[(]name[)]|^RETURN 0$'
     AND regexp_replace(definition, known_uses, '', 'g') !~* '[[:<:]]name[[:>:]]|[$]1'
   THEN
     FOR modulus IN 1 .. shards - 1 LOOP
       IF NOT EXISTS (
-        SELECT FROM alkstore_front.sample_tenants(base) t WHERE alkstore_front.shard(t) IS DISTINCT FROM alkstore_front.name_hash(t) % modulus)
+        SELECT FROM alkstore_front.sample_tenants(base) t
+        WHERE t <> ALL (named) AND alkstore_front.shard(t) IS DISTINCT FROM alkstore_front.name_hash(t) % modulus)
       THEN
-        RETURN jsonb_build_object('from', modulus, 'to', shards);
+        RETURN jsonb_strip_nulls(jsonb_build_object(
+          'from', modulus, 'to', shards, 'except', (SELECT jsonb_agg(alkstore_front.pin_key(n)) FROM unnest(named) n)));
       END IF;
     END LOOP;
   END IF;
@@ -245,7 +250,7 @@ BEGIN
     GROUP BY t.key) g;
   IF disputed IS NOT NULL THEN
     RAISE EXCEPTION 'the routers have % on different shards', disputed USING ERRCODE = 'object_not_in_prerequisite_state',
-      HINT = 'Finish its jobs, choose its shard with alkstore_front.move_tenant, and repeat this call.';
+      HINT = 'Remove its data from one of the shards, or choose its shard with alkstore_front.move_tenant. Then repeat this call.';
   END IF;
   RETURN coalesce(pins, '{}');
 END $$;
@@ -268,8 +273,9 @@ BEGIN
   PERFORM alkstore_front.lock_placement();
   new_rule := CASE WHEN spread THEN alkstore_front.widest_rule(base) ELSE '{"home": true}' END;
   SELECT
-    bool_or(s.next_rule IS NOT NULL) AS held, bool_or(s.held_keys <> '{}') AS moving, bool_or(s.receives_notices) AS receives_notices,
-    min(s.checksum) AS checksum,
+    -- The rule to which an interrupted change has switched only some of the routers.
+    CASE WHEN count(DISTINCT s.rule) > 1 THEN min(s.next_rule::text)::jsonb END AS partial_rule,
+    bool_or(s.held_keys <> '{}') AS moving, bool_or(s.receives_notices) AS receives_notices, min(s.checksum) AS checksum,
     count(DISTINCT s.checksum) > 1 OR bool_or(CASE
       WHEN spread THEN s.rule IS DISTINCT FROM new_rule OR s.next_rule IS NOT NULL OR s.has_new_function OR notices AND NOT s.receives_notices
       ELSE s.rule IS NOT NULL END) AS outdated
@@ -277,13 +283,16 @@ BEGIN
   IF was.moving THEN
     RAISE EXCEPTION 'the move of a tenant of % is unfinished', quote_literal(base)
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'First repeat that call of alkstore_front.move_tenant.';
+  ELSIF spread = (was.partial_rule = '{"home": true}') THEN
+    RAISE EXCEPTION 'the last change of the placement of % is unfinished', quote_literal(base) USING ERRCODE = 'object_not_in_prerequisite_state',
+      HINT = format('First run SELECT alkstore_front.%s_tenants(%L).', CASE WHEN spread THEN 'gather' ELSE 'spread' END, base);
   ELSIF NOT spread AND NOT was.outdated THEN
     PERFORM alkstore_front.record_checksum(base, 0);
     RETURN false;
   END IF;
   PERFORM alkstore_front.last_id(s, alkstore_front.id_range()) FROM unnest(alkstore_front.shards()) s;  -- job_shard relies on it
   IF was.outdated THEN
-    change := jsonb_build_object('rule', new_rule, 'spread', spread, 'notices', notices OR was.receives_notices);
+    change := jsonb_build_object('rule', coalesce(was.partial_rule, new_rule), 'spread', spread, 'notices', notices OR was.receives_notices);
     BEGIN
       PERFORM alkstore_front.on_routers('hold_queue', base, change);
       IF spread THEN
@@ -293,12 +302,13 @@ BEGIN
         PERFORM alkstore_front.refuse_stranded(base);
       END IF;
     EXCEPTION WHEN OTHERS OR query_canceled THEN
-      -- An earlier attempt may have switched some routers, and then the others must keep their hold.
-      PERFORM alkstore_front.undo_on_routers('release_queue', base, NULL) WHERE NOT was.held;
+      PERFORM alkstore_front.undo_on_routers('release_queue', base, NULL) WHERE was.partial_rule IS NULL;
       RAISE;
     END;
     PERFORM alkstore_front.on_routers('switch', base, change);
-    IF NOT spread THEN
+    IF was.partial_rule <> new_rule THEN  -- a shard was added since the interruption
+      RETURN alkstore_front.place_tenants(base, spread, notices);
+    ELSIF NOT spread THEN
       PERFORM alkstore_front.on_routers('gather', base, NULL);
     ELSIF new_rule = '{}' AND change -> 'pins' = '{}' AND alkstore_front.listed_routers() = 0 THEN
       PERFORM alkstore_front.set_epoch(base, NULL);  -- routing needs no table

@@ -639,6 +639,22 @@ def test_a_role_on_a_router_of_0_9_0_can_keep_calendars(
     databases.drop(name)
 
 
+def test_a_router_of_0_20_0_keeps_its_placement(shards: list[str], empty_pg_url: str) -> None:
+    front.configure_shards(empty_pg_url, shards)
+    generator = releases.unpacked("0.20.0") / "alkstore/sql/postgres/front.sql"
+    front.psql(empty_pg_url, front.psql(shards[0], f"\\i '{generator}'"))
+    spread = "SELECT alkstore_front.spread_tenants('b')"
+    routes = """
+        SELECT alkstore_front.queue_shard(base || '/tenant=' || i)
+        FROM unnest('{a,b}'::text[]) base, generate_series(1, 50) i"""
+    rows(empty_pg_url, spread)
+    before = rows(empty_pg_url, routes)
+    front.make(empty_pg_url, shards)
+    assert rows(empty_pg_url, "SELECT finding FROM alkstore.doctor WHERE subject = 'b'") == []
+    assert rows(empty_pg_url, spread) == [(False,)]
+    assert rows(empty_pg_url, routes) == before
+
+
 def test_a_router_of_an_older_release_is_upgraded(databases: Databases, empty_pg_url: str) -> None:
     name = databases.create()
     shard = databases.url(name)

@@ -1,15 +1,16 @@
-"""Run the router examples of docs/operations/router.md in the order of the page."""
+"""Run the router examples of docs/operations/router.md."""
 
 from __future__ import annotations
 
 import re
+import subprocess
 from datetime import UTC, datetime
 
 import psycopg
 from psycopg.conninfo import make_conninfo
 
 import alkstore
-from tests.harness.front import rows, shards_of
+from tests.harness.front import psql, rows, shards_of
 from tests.python.conftest import Databases
 from tests.python.helpers.manual import ROOT, blocks, run
 from tests.python.helpers.waiting import until
@@ -24,13 +25,16 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
 ) -> None:
     third = databases.create(databases.template)
     shards = [*shards_of(pg_url), databases.url(third)]
-    hosts = {"front": empty_pg_url} | {f"shard{n}": url for n, url in enumerate(shards)}
+    second = databases.create()
+    hosts = {"front": empty_pg_url, "front2": databases.url(second)}
+    hosts |= {f"shard{n}": url for n, url in enumerate(shards)}
     rows(shards[2], f"ALTER DATABASE {third} SET datestyle = 'SQL, DMY'")
-    [(name,)] = rows(empty_pg_url, "SELECT current_database()")
-    page = PAGE.replace("DATABASE jobs", f"DATABASE {name}")
+    [(name, user)] = rows(empty_pg_url, "SELECT current_database(), current_user")
+    page = PAGE.replace("DATABASE jobs", f"DATABASE {name}").replace("'postgres'", f"'{user}'")
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
-    configure_shards, tenants, notices, spread, produce, add_shard, move = blocks(page, "sql")
+    examples = [block for block in blocks(page, "sql") if "move_tenant" not in block]
+    configure_shards, tenants, notices, add_shard, grow, routers, spread, produce, move = examples
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
@@ -60,7 +64,16 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
             for queue, expected in {"emails": {0, 1}, "exports": {0, 1, 2}}.items():
                 ids = [store.queue(f"{queue}/tenant={n}").enqueue(1) for n in range(20)]
                 assert {job_id // RANGE for job_id in ids} == expected
+
+            psql(hosts["front2"], subprocess.check_output(["pg_dump", empty_pg_url], text=True))
+            rows(hosts["front2"], routers)
+            connection.execute(routers)
+            rows(hosts["front2"], grow)
+            ids = [store.queue(f"emails/tenant={n}").enqueue(1) for n in range(40)]
+            assert {job_id // RANGE for job_id in ids[:20]} == {0, 1}
+            assert {job_id // RANGE for job_id in ids[20:]} == {0, 1, 2}
     with alkstore.open(shards[old]) as store:
         left = store.queue("reports").claim_batch("w", 9)
         assert [job.payload for job in left] == ["before", "still"]
     databases.drop(third)
+    databases.drop(second)
