@@ -48,19 +48,21 @@ def server_time_us() -> Call[int]:
     return Call(sql, (), lambda rows: int(rows[0][0]))
 
 
-def reachable_settings() -> Call[Rows]:
-    """Return (queue, history_s, notice_queue) rows from each shard that is up."""
-    return _from_reachable_shards("history_s, notice_queue", "queue_settings")
+def reachable_settings(queue: str = "") -> Call[Rows]:
+    """Return the (queue, history_s, notice_queue) rows that apply where `queue` has its jobs."""
+    return _from_reachable_shards("history_s, notice_queue", "queue_settings", queue)
 
 
-def reachable_limits(view: str) -> Call[Rows]:
-    """Return a view's (queue, concurrency, rate, per_s) rows from each shard that is up."""
-    return _from_reachable_shards("concurrency, rate, per_s", view)
+def reachable_limits(view: str, queue: str) -> Call[Rows]:
+    """Likewise, return a view's (queue, concurrency, rate, per_s) rows."""
+    return _from_reachable_shards("concurrency, rate, per_s", view, queue)
 
 
-def _from_reachable_shards(columns: str, view: str) -> Call[Rows]:
-    # The condition refers to no column, so it is evaluated before the view is read.
+def _from_reachable_shards(columns: str, view: str, queue: str) -> Call[Rows]:
+    # The first condition refers to no column, so it is evaluated before the view is read.
     sql = f"""
         SELECT queue, {columns} FROM alkstore.{view}
-        WHERE (SELECT set_config('alkstore._skip_down_shards', 'on', true)) = 'on'"""
-    return Call(sql, (), list)
+        WHERE (SELECT set_config('alkstore._skip_down_shards', 'on', true)
+                || set_config('alkstore._settings_of', $1::text, true)) <> ''
+            AND starts_with($1::text || '/tenant=', queue)"""
+    return Call(sql, (queue,), list)

@@ -20,10 +20,11 @@ from ..taskcore.deploy.description import Application as Application
 from ..taskcore.deploy.description import FindRoute as FindRoute
 from ..taskcore.deploy.grants import NO_SCHEDULER
 from ..taskcore.deploy.restorer import restoring
-from ..taskcore.deploy.shard_outage import in_background, may_start_early
+from ..taskcore.deploy.shard_outage import despite_outage
 from ..taskcore.deploy.startup import Startup
 from ..taskcore.schedules.periodic import fire_once, maintaining, run_scheduler
 from ..worker import HandlerLookup, Worker
+from ..worker.admission import Admission
 from . import lock_files
 from .recovery import Recovery
 
@@ -142,15 +143,12 @@ class AppWorker(Worker[Any]):
             burst=self.burst,
             claim_call=self._claim_call,
         )
-        started: AbstractContextManager[None] = self._declared(startup, stop)
-        if not self.burst and may_start_early(self._application.store, startup.settings):
-            log.warning(
-                "a shard is unreachable, so the worker starts with the stored settings; "
-                "changes to periodic tasks wait until the shard is back"
-            )
-            fire_in = self._application.store if self._scheduler else None
-            started = in_background(started, stop, self._scheduler_errors.append, fire_in)
-        with self._recovery.watching() if self._recovery else nullcontext(), started:
+        declared = self._declared(startup, stop)
+        started: AbstractContextManager[Admission | None] = declared
+        if not self.burst and self._application.store._engine.is_router:
+            started = despite_outage(startup, declared, stop, self._scheduler_errors.append)
+        with self._recovery.watching() if self._recovery else nullcontext(), started as admission:
+            self._admission = admission
             self.has_drained = False
             yield
 

@@ -248,6 +248,8 @@ class _HealthChecks:
     def _why_not_ready(self) -> str | None:
         if self._worker.stop.is_set():
             return "the worker is shutting down"
+        if self._worker._admission and self._worker._admission.refuses_any():
+            return "the app's declarations have not been stored"
         if not self._is_database_up():
             return "the database is not answering"
         if not self._health.is_claiming():

@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 import time
-from collections.abc import Callable, Iterable, Iterator, Sequence
+from collections.abc import Callable, Container, Iterable, Iterator, Sequence
 from contextlib import ExitStack, contextmanager
 from functools import partial
 from math import ceil, inf
@@ -286,6 +286,9 @@ class Dispatcher:
     def _enforce_time_limits(self) -> None:
         executors = self._executors.values()
         self._rounds.paused = {queue for executor in executors for queue in executor.check()}
+        if (admission := self._settings._admission) and not admission.admits_all:
+            admission.paused, admission.on_admitted = self._rounds.paused, self.wake
+            self._rounds.paused = admission
         self._time_limits.enforce(on_capacity=self._start_jobs)
         if self._stall is None and (stall := self._time_limits.stall()):
             self._stall = stall
@@ -373,7 +376,7 @@ class Rounds:
         self._stragglers: set[ClaimedJob] = set()  # still in flight after _ALONE_WAIT_S
         self._handoff_queues: set[str] = set()  # see `_expect_handoff`
         self._handoff_until = 0.0
-        self.paused: set[str] = set()  # queues whose jobs an executor cannot start for now
+        self.paused: Container[str] = ()  # queues whose jobs cannot start for now
 
     def due(self) -> list[Claimer]:
         """Return the queues that need a claim or a poll, except for paused ones."""

@@ -12,6 +12,7 @@ from typing import TYPE_CHECKING, Any, NamedTuple, Protocol
 from ..engines.interface import BaseStore
 from ..job import Handler
 from ..stop import StopToken
+from .admission import Admission
 from .blockers import Blockers
 from .handlers import HandlerLookup
 from .lifespan import Lifespan, LifespanScope
@@ -50,6 +51,7 @@ class Settings(Protocol):
     sweep_s: float | None
     _also_swept: list[str]  # queues to sweep even if the worker does not serve them
     _record_claims: Callable[..., None] | None  # see Recovery.record
+    _admission: Admission | None  # set if `_started` has not stored every declaration
     tracebacks: bool
     stop_cancelled: bool
     burst: bool

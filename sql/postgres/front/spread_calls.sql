@@ -1,9 +1,12 @@
--- Part of front.sql. Defines the calls that use several shards when their queue is spread (placement.sql).
+-- Part of front.sql. Defines the calls that use several shards when their queue is spread (placement.sql), or skip one that is down.
 SELECT $script$
 CREATE OR REPLACE FUNCTION alkstore_front.ping() RETURNS SETOF boolean LANGUAGE plproxy AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT true; $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.spreads_any() RETURNS boolean LANGUAGE plpgsql
 AS $$ BEGIN RETURN EXISTS (TABLE alkstore_front.spread_queues); END $$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.has_several_shards() RETURNS boolean LANGUAGE sql
+AS $$ SELECT cardinality(alkstore_front.shards()) > 1 $$;
 
 -- Returns the order in which to change a copied setting. It fails before anything is changed if a shard is down. The views show
 -- the home shard's settings, so that shard is last: a worker then repeats a change that was interrupted.
@@ -97,13 +100,13 @@ FROM (VALUES
   ('{set_limit}', 'has_copied_limits(queue)', :'change'),
   ('{purge_history}', 'has_copied_settings(queue)', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
   -- A worker lists the tenants of all its queues in one statement, so a queue that is not spread must not fail it either.
-  ('{active_tenants}', 'spreads_any()', $$DECLARE names text[]; BEGIN
+  ('{active_tenants}', 'has_several_shards()', $$DECLARE names text[]; BEGIN
     $$ || format(:'visit', 's', $$CONTINUE WHEN NOT alkstore_front.is_spread(queue) AND shard <> alkstore_front.queue_shard(queue);
           names := names || ARRAY(SELECT * FROM %s)$$) || $$;
     RETURN QUERY SELECT DISTINCT t COLLATE "C" FROM unnest(names) t ORDER BY 1 LIMIT n;
     END$$),
   -- A call for one schedule still needs every shard, because its caller may be about to remove that schedule.
-  ('{fire_schedules}', 'spreads_any() AND $1 IS NULL', $$DECLARE reachable integer[]; BEGIN
+  ('{fire_schedules}', 'has_several_shards() AND $1 IS NULL', $$DECLARE reachable integer[]; BEGIN
     $$ || format(:'visit', 's', 'PERFORM alkstore_front.ping_shard(shard); reachable := reachable || shard') || $$;
     RETURN QUERY SELECT f.* FROM unnest(reachable) shard, %s f WHERE alkstore._wake(f.queue) IS NOT NULL
     ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary;

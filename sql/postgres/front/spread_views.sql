@@ -1,7 +1,8 @@
 -- Part of front.sql. Defines the views in which several shards have a row for the same spread queue (placement.sql).
 SELECT $script$
 -- A worker that starts during an outage sets alkstore._skip_down_shards. The views of settings then return the rows of the
--- reachable shards, with every copy.
+-- reachable shards, with every copy. If it also sets alkstore._settings_of to a queue, they read only the shard that has that
+-- queue's jobs, and fail if it is down.
 CREATE OR REPLACE FUNCTION alkstore_front.ping_shard(shard integer) RETURNS boolean LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT true; $$;
 
@@ -12,7 +13,12 @@ CREATE OR REPLACE FUNCTION alkstore_front.shards_to_read() RETURNS SETOF integer
 AS $$
 DECLARE
   shard integer;
+  queue text := nullif(current_setting('alkstore._settings_of', true), '');
 BEGIN
+  IF queue IS NOT NULL AND NOT alkstore_front.is_everywhere(queue) THEN
+    RETURN NEXT alkstore_front.queue_shard(queue);
+    RETURN;
+  END IF;
   FOREACH shard IN ARRAY alkstore_front.shards() LOOP
     BEGIN
       PERFORM alkstore_front.ping_shard(shard) WHERE alkstore_front.skips_down_shards();
@@ -45,15 +51,16 @@ $$;
 $script$;
 
 -- The query that replaces the concatenated rows of all shards. In it, %1$s stands for those rows as `f`, and %2$s for the same with
--- their `shard`. It is used while any queue is spread, or `always` if the rows remain after gather_tenants.
+-- their `shard`. It is used while any queue is spread, or `always` if the rows remain after gather_tenants or a worker
+-- reads them during an outage.
 SELECT jsonb_object_agg(name, jsonb_build_object(
   'always', v.always, 'query', coalesce(v.query, rtrim(pg_get_viewdef(('alkstore.' || name)::regclass), ';')))) AS spread_views
 FROM (VALUES
-  ('{limits,limit_usage}'::text[], false, $$SELECT f.* FROM %2$s
+  ('{limits,limit_usage}'::text[], true, $$SELECT f.* FROM %2$s
     WHERE alkstore_front.skips_down_shards()
       OR CASE WHEN alkstore_front.has_copied_limits(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
-  ('{shared_limits}', false, 'SELECT f.* FROM %2$s'),
-  ('{queue_settings}', false, $$SELECT f.* FROM %2$s
+  ('{shared_limits}', true, 'SELECT f.* FROM %2$s'),
+  ('{queue_settings}', true, $$SELECT f.* FROM %2$s
     WHERE alkstore_front.skips_down_shards()
       OR CASE WHEN alkstore_front.has_copied_settings(f.queue) THEN shard = alkstore_front.queue_shard(f.queue) ELSE true END$$),
   ('{queue_stats}', false, $$SELECT

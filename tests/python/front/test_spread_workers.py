@@ -230,10 +230,10 @@ def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
         with outage(shards[down]):
             for text in ("up", "fail"):
                 same.work.using(tenant=TENANTS[1 - down]).enqueue(text)
-            with changed.serving():
-                until(lambda: "cannot read the stored declarations" in caplog.text)
+            with changed.serving() as worker:
+                until(lambda: "cannot set the limit" in caplog.text)
+                assert "declarations" in run._HealthChecks(worker)._why_not_ready()
             assert not changed.ran
-            assert "starts with the stored settings" not in caplog.text
             stack.enter_context(same.serving())
             schedule_work(shards, 1 - down)
             until(lambda: {*same.ran} == {"up", "scheduled"} and same.dead)

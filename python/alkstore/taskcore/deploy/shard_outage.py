@@ -1,82 +1,109 @@
-"""Keeps an application's worker going while a shard of a router with spread queues is down."""
+"""Keeps an application's worker going while a shard of a router is down."""
 
 from __future__ import annotations
 
+import logging
 import threading
+from collections import defaultdict
 from collections.abc import Callable, Iterable, Iterator
 from contextlib import AbstractContextManager, contextmanager, suppress
 
 from ...calls import Execute
+from ...calls.arguments import split_tenant, tenant_prefix
 from ...calls.deploy import reachable_limits, reachable_settings
 from ...errors import Busy, Unavailable
 from ...job import Limit
 from ...stop import StopToken
 from ...store import Store
+from ...worker.admission import Admission
 from ..declarations import NO_LIMIT
 from ..execution.dead_jobs import default_notice_queue
 from ..schedules.upkeep import OUTAGE_FIRE_S, fire_reachable
-from .settings import LIMIT_VIEWS, Declared
+from .settings import LIMIT_VIEWS, Change
+from .startup import Startup
+
+log = logging.getLogger("alkstore")
 
 _JOIN_TIMEOUT_S = 8.0  # enough to resign as the scheduler and to give up the lease
+_OUTAGE_CHECK_S = 1.0  # how often a slow startup checks whether a shard is down
 
 
-def may_start_early(store: Store, declared: Declared) -> bool:
-    """True if a shard is down, and the other shards already have the declared settings."""
-    if store._engine.is_router:
-        with suppress(Exception):  # the ordinary startup reports it
-            try:
-                store._execute(store._calls.queue_settings)
-            except Unavailable:
-                return _reachable_shards_have(store, declared)
+def _is_shard_down(store: Store, execute: Execute) -> bool:
+    with suppress(Exception):  # the startup or the dispatcher reports it
+        try:
+            execute(store._calls.queue_settings())
+        except Unavailable:
+            execute(reachable_settings())  # fails if the router itself is down
+            return True
     return False
-
-
-def _reachable_shards_have(store: Store, declared: Declared) -> bool:
-    """Compare each shard's copy of the settings. Raises Unavailable if no queue is spread."""
-    stored: list[tuple[tuple[str, str], object]] = []
-    with store._engine.session() as session:
-        for queue, keep_s, notices in session.execute(reachable_settings()):
-            stored += [(("set_history", queue), keep_s), (("set_dead_notice", queue), notices)]
-        for call, view in LIMIT_VIEWS.items():
-            rows = session.execute(reachable_limits(view))
-            stored += [((call, queue), Limit(*values)) for queue, *values in rows]
-    needed = {item for item, value in declared.items() if value not in (None, NO_LIMIT)}
-    return needed <= dict(stored).keys() and all(declared.get(i, it) == it for i, it in stored)
 
 
 def is_partial_outage(store: Store, execute: Execute, queues: Iterable[str]) -> bool:
     """True if a shard is down, but another one has a part of these queues."""
-    if not store._engine.is_router:
-        return False
-    with suppress(Exception):
-        try:
-            execute(store._calls.queue_settings())
-        except Unavailable:
-            execute(reachable_settings())  # needs a spread queue
-            for queue in queues:
-                with suppress(Unavailable):  # for a spread queue, any shard can answer
-                    execute(store._calls.next_due(default_notice_queue(queue)))
-                    return True
+    if store._engine.is_router and _is_shard_down(store, execute):
+        for queue in queues:
+            with suppress(Exception):  # for a spread queue, any shard can answer
+                execute(store._calls.next_due(default_notice_queue(queue)))
+                return True
     return False
 
 
+def _prepare(startup: Startup, queue: str) -> str | None:
+    """Store the declarations that one queue's jobs need, or return why that is impossible.
+
+    Raises Unavailable if the queue is unreachable.
+    """
+    store, base = startup.application.store, split_tenant(queue)[0]
+    stored: dict[tuple[str, str], list[object]] = defaultdict(list)  # a value for each copy
+    for name, keep_s, notices in store._engine.execute(reachable_settings(queue)):
+        stored["set_history", name].append(keep_s)
+        stored["set_dead_notice", name].append(notices)
+    histories = [("set_history", name) for name in (base, queue)]
+    if not {base, queue}.isdisjoint(startup.application.settings.results.values()) and not any(
+        startup.settings.get(item, any(stored[item])) for item in histories
+    ):
+        return "it has no history to keep results in"
+    items = [("set_dead_notice", base), ("set_dead_notice", queue), *histories]
+    items += [("set_shared_limit", base), ("set_limit", tenant_prefix(base)), ("set_limit", queue)]
+    items = [it for it in items if it in startup.settings and it not in startup.stored_early]
+    for call in LIMIT_VIEWS.keys() & dict(items):
+        for name, *values in store._engine.execute(reachable_limits(LIMIT_VIEWS[call], queue)):
+            stored[call, name].append(Limit(*values))
+    for item in dict.fromkeys(items):
+        for value in stored[item] or [NO_LIMIT if item[0] in LIMIT_VIEWS else None]:
+            change = Change(*item, startup.settings[item], value)
+            if change.value != value and not change.replaces_old_default:
+                try:
+                    change.apply(store)
+                except Exception as error:
+                    return f"cannot set {change.subject}: " + str(error).partition("\n")[0]
+                startup.stored_early.add(item)
+                log.info("%s", change.describe())
+                break
+    return None
+
+
 @contextmanager
-def in_background(
-    startup: AbstractContextManager[None],
+def despite_outage(
+    startup: Startup,
+    declared: AbstractContextManager[None],
     stop: StopToken,
     on_error: Callable[[Exception], None],
-    fire_in: Store | None,
-) -> Iterator[None]:
-    """Enter `startup` in a thread, and leave it after the block. An error sets `stop`.
+) -> Iterator[Admission | None]:
+    """Enter `declared` in a thread, and wait for that unless a shard is down. Errors set `stop`.
 
-    Until `startup` has started the scheduler, another thread fires the schedules of `fire_in`.
+    During an outage, this yields the admission of the queues that have their declared settings.
+    Until `declared` has started the scheduler, another thread fires the schedules.
     """
-    started, done = threading.Event(), threading.Event()
+    store = startup.application.store
+    settled, done = threading.Event(), threading.Event()
+    admission = Admission(lambda queue: _prepare(startup, queue), store._engine.log_throttled)
+    errors: list[Exception] = []
 
-    def fire(store: Store) -> None:
+    def fire() -> None:
         # The startup reports other errors, such as a missing privilege.
         with suppress(Exception), store._engine.session() as session:
-            while not (started.is_set() or stop.is_set()):
+            while not (settled.is_set() or stop.is_set()):
                 try:
                     stop.wait(fire_reachable(session.calls, session.execute))
                 except (Busy, Unavailable):
@@ -84,20 +111,37 @@ def in_background(
 
     def run() -> None:
         try:
-            with startup:
-                started.set()
+            with declared:
+                admission.admits_all = not stop.is_set()  # a stop cuts the startup short
+                settled.set()
                 done.wait()
         except Exception as error:
-            on_error(error)
+            errors.append(error)
+            settled.set()
             stop.set()
 
     thread = threading.Thread(target=run, name="startup", daemon=True)
     thread.start()
-    if fire_in is not None:
-        threading.Thread(target=fire, args=[fire_in], name="scheduler", daemon=True).start()
     try:
-        yield
+        while not (settled.wait(_OUTAGE_CHECK_S) or _is_shard_down(store, store._engine.execute)):
+            pass
+        if settled.is_set():
+            if errors:
+                raise errors.pop()
+            yield None
+            return
+        log.warning(
+            "a shard is unreachable, so the worker starts with the stored settings; "
+            "changes to periodic tasks wait until the shard is back"
+        )
+        if startup.runs_scheduler:
+            threading.Thread(target=fire, name="scheduler", daemon=True).start()
+        # If the home shard is down, this still shows whether a spread queue's tenants can run.
+        admission.start(map(default_notice_queue, startup.served), stop)
+        yield admission
     finally:
         stop.set()
         done.set()
         thread.join(_JOIN_TIMEOUT_S)
+        if errors:
+            on_error(errors.pop())

@@ -52,12 +52,13 @@ class Startup:
         declarations = (Declaration.of(application.name, task) for task in application.periodic)
         self.schedules = {task.name: task for task in declarations}
         self.last_seen: dict[str, StoredSchedule] = {}  # includes schedules removed since then
-        self._served = served
+        self.served = served
         self._claim_call = claim_call
         self._scheduler = scheduler
         self._firing = ["fire_schedules"] if burst else ["fire_schedules", "lead_schedules"]
         self._changes: list[Change] = []
         self._unchanged: Declared = {}  # the declared settings that were already in effect
+        self.stored_early: set[tuple[str, str]] = set()  # during an outage, so not yet announced
         self._stranded = StrandedSchedules(application, served)
         self.examined: frozenset[object] = frozenset()  # announcements of undeclared settings
 
@@ -127,7 +128,7 @@ class Startup:
         """Warn of what another version has stored. Its jobs may still need it, so it stays."""
         announcements = self.unexamined()
         if announcements and self.role.may("queue_settings", *LIMIT_VIEWS.values()):
-            queues = {split_tenant(name)[0] for name in (*self.application.queues, *self._served)}
+            queues = {split_tenant(name)[0] for name in (*self.application.queues, *self.served)}
             for item, value in stored_settings(self.application.store).items():
                 is_undeclared = item not in self.settings and split_tenant(item[1])[0] in queues
                 if is_undeclared and self.roster.is_announced(item, value):
@@ -145,7 +146,7 @@ class Startup:
         store, notices = self.application.store, self.application.settings.signal_notices
         if notices is None or not self.role.may("queue_settings"):
             return
-        for change in notices.changes(store, [*self.application.queues, *self._served]):
+        for change in notices.changes(store, [*self.application.queues, *self.served]):
             if not self.role.may(change.call):
                 statement = suggested_statement("alkstore", [str(change)])
                 notices.warn(f"run {statement} as a role with alkstore.grant_operator")
@@ -166,7 +167,7 @@ class Startup:
         named += [(queue, "history") for queue, keep_s in history.items() if keep_s is not None]
         for queue, declaration in named if application.lists_all_queues else ():
             base = split_tenant(queue)[0]
-            if {queue, base}.isdisjoint([*application.queues, *self._served]):
+            if {queue, base}.isdisjoint([*application.queues, *self.served]):
                 log.warning(
                     "queue %r has %s, but no task declares that queue, so check its name; the "
                     "declared queues are: %s",
@@ -207,7 +208,7 @@ class Startup:
         if (
             not role.may(*claiming)
             or ("scheduler" in problems and self.schedules)
-            or any(change.is_needed_for(self._served) for change in refused + unread)
+            or any(change.is_needed_for(self.served) for change in refused + unread)
         ):
             raise AlkstoreError(role.advice(problems, refused))
         self.application.settings.check_results(self.application.store, self.settings)
@@ -278,7 +279,7 @@ class Startup:
     def _announce_unchanged(self) -> None:
         """Let a later version notice that it has dropped a declaration, however old that is."""
         for item, value in self._unchanged.items() if self.reads_roster else ():
-            if not self.roster.is_replaced(item, value):
+            if item in self.stored_early or not self.roster.is_replaced(item, value):
                 self.roster.announce(item, value, lasts=True)
 
     def _store(self, change: Change) -> None:

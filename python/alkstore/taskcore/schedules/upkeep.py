@@ -208,7 +208,7 @@ def optional_transaction(store: Store) -> Iterator[Transaction | None]:
 def fire_reachable(calls: Calls, execute: Execute) -> float:
     """Fire the schedules of the shards that are up, and return the seconds until the next call.
 
-    This needs no leader, whose lock may be unreachable. Raises Unavailable if no queue is spread.
+    This needs no leader, whose lock may be unreachable.
     """
     fired = calls.fire_schedules(execute, None, BATCH_SIZE)
     return OUTAGE_FIRE_S if len(fired) < BATCH_SIZE else 0.0
