@@ -117,6 +117,16 @@ def is_missing_privilege(error: BaseException) -> bool:
     return getattr(error, "sqlstate", None) == "42501"
 
 
+def without_retry(error: Exception) -> Exception:
+    """Mark an error that fails a job at once if its handler does not catch it."""
+    vars(error)["_alkstore_no_retry"] = True
+    return error
+
+
+def forbids_retry(error: BaseException) -> bool:
+    return "_alkstore_no_retry" in vars(error)
+
+
 def with_notes(message: str, error: BaseException) -> str:
     """Append an error's notes to a message about it. Python shows them only in tracebacks."""
     return "; ".join([message, *getattr(error, "__notes__", ())])

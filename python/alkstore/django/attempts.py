@@ -22,7 +22,7 @@ from django.utils.log import RequireDebugTrue
 from ..calls.reserved import TASK_KEY
 from ..calls.status import json_value
 from ..consume.claimed_job import ClaimedJob
-from ..errors import StoreClosed, Unavailable
+from ..errors import StoreClosed, Unavailable, forbids_retry
 from ..job import Fail, JobHandle, Retry, Snooze
 from ..taskcore.execution.attempts import _current_job
 from ..taskcore.execution.results import AttemptResult
@@ -250,7 +250,7 @@ def _is_deliberate(job: JobHandle[Any], error: BaseException) -> bool:
     """True for a retry through `Retry` or `retry_on`, a cancellation and a shutdown."""
     retried: tuple[type[BaseException], ...] = (Retry, *(job._state.retry_on or ()))
     if isinstance(error, retried) and not isinstance(error, Fail) and job._state.timeout is None:
-        return job.counted_attempt < job.max_attempts
+        return job.counted_attempt < job.max_attempts and not forbids_retry(error)
     is_cancelled = isinstance(error, CancelledError) and job._state.is_cancelled
     return is_cancelled or isinstance(error, JobInterrupted)
 

@@ -18,7 +18,7 @@ from ...calls.atomic import READ_COMMITTED, atomically
 from ...calls.bulk import check_calls, enqueue_tree
 from ...calls.methods import execute_in_tx
 from ...engines.joining import blocking_tx, execute_joined, explain_busy
-from ...errors import Busy, InvalidOption, InvalidPayload
+from ...errors import Busy, InvalidOption, InvalidPayload, without_retry
 from ...store import StoreCalls
 from ..declarations import DEBOUNCE_OPTIONS
 from ..execution.attempts import running_job
@@ -181,9 +181,13 @@ class Tree:
 
     def _describe(self, store: StoreCalls[Any], contexts: list[Enqueueing]) -> Operation[list[int]]:
         if self._is_router(store):
-            raise InvalidOption(
-                "invalid_option: a batch needs a transaction, which the calls through a router do "
-                "not share: connect the app to a shard, or to a database without a router"
+            subject = "continue_with()" if self._after else "a batch"
+            raise without_retry(
+                InvalidOption(
+                    f"invalid_option: {subject} needs a transaction, which the calls through a "
+                    "router do not share: connect the app to a shard, or to a database without "
+                    "a router"
+                )
             )
         for positions, (payloads, _) in zip(self._positions.values(), contexts, strict=True):
             for position, payload in zip(positions, payloads, strict=True):
@@ -237,7 +241,9 @@ def _checked_calls(
 ) -> tuple[tuple[PreparedCall, ...], tuple[int, int]]:
     """Return the calls and their `_size`. An oversized batch is not read further."""
     if isinstance(calls, PreparedCall | BaseBatch):
-        raise TypeError("expected an iterable of calls from prepare(): put a single one in a list")
+        raise without_retry(
+            TypeError("expected an iterable of calls from prepare(): put a single one in a list")
+        )
     checked, jobs, size = [], 0, 0
     for call in calls:
         if not isinstance(call, PreparedCall):
