@@ -165,79 +165,6 @@ BEGIN
   END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore_front.unschedule_elsewhere(text, text) RETURNS SETOF boolean LANGUAGE plproxy
-AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT alkstore.unschedule(s.name) FROM alkstore.schedules s WHERE s.name = $1 AND s.queue <> $2; $$;
-
-CREATE OR REPLACE FUNCTION alkstore_front.paused_elsewhere(text, text) RETURNS SETOF boolean LANGUAGE plproxy
-AS $$
-  CLUSTER 'alkstore'; RUN ON ALL;
-  SELECT t.paused FROM alkstore.schedules s JOIN alkstore.schedule_status t USING (name) WHERE s.name = $1 AND s.queue <> $2;
-$$;
-
--- Copies the pause of a schedule that is moving to the shard of `queue`, and is on both shards at this point.
-CREATE OR REPLACE FUNCTION alkstore_front.keep_pause(name text, queue text) RETURNS void LANGUAGE plpgsql
-AS $$
-BEGIN
-  IF (SELECT bool_or(p) FROM alkstore_front.paused_elsewhere(name, queue) p) THEN
-    PERFORM FROM alkstore_front.pause_schedule(name);
-  END IF;
-END $$;
-
--- Removes a schedule unless it has the given queue, and first fires its due runs. Returns the time up to which it has fired.
-CREATE OR REPLACE FUNCTION alkstore_front.retire_elsewhere(text, text, OUT old_queue text, OUT fired_until timestamptz)
-RETURNS SETOF record LANGUAGE plproxy
-AS $$
-  CLUSTER 'alkstore'; RUN ON ALL;
-  SELECT f.queue AS old_queue, f.moment AS fired_until
-  FROM (
-    SELECT l.name, l.queue, greatest(alkstore._now(), (SELECT max(j.boundary) FROM alkstore.fire_schedules(l.name) j)) AS moment
-    FROM (SELECT s.name, s.queue FROM alkstore._schedule s WHERE s.name = $1 AND s.queue <> $2 FOR UPDATE) l
-    OFFSET 0) f
-  WHERE alkstore.unschedule(f.name);
-$$;
-
-CREATE OR REPLACE FUNCTION alkstore_front.check_calendar(text, text, timestamptz[], text) RETURNS boolean LANGUAGE plproxy
-AS $$
-  CLUSTER 'alkstore'; RUN ON alkstore_front.queue_shard($1);
-  SELECT alkstore._check_calendar($2, $3, $4) IS NULL;
-$$;
-
--- Prepares for a set_schedule that stores a calendar on another shard than the schedule's current one. Returns the run times to store.
---
--- No transaction spans two shards, so the old schedule is removed before the calendar is stored: a failure in between can lose runs,
--- but cannot repeat them. Meanwhile, the new shard has an interval that does not fire. Storing it validates the options before
--- anything is removed. Its last boundary is then set to the time of the removal, after which set_schedule accepts missed runs.
-CREATE OR REPLACE FUNCTION alkstore_front.move_calendar(
-  name text, spec text, queue text, payload text, run_times timestamptz[], payloads text, job_payload text, catch_up text,
-  priority bigint, max_attempts bigint, expires_s bigint, start_at timestamptz, unique_key text, serial_key text,
-  visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint)
-RETURNS timestamptz[] LANGUAGE plpgsql
-AS $$
-DECLARE
-  retired_at timestamptz;
-BEGIN
-  IF run_times IS NULL OR start_at IS NOT NULL OR NOT EXISTS (
-    SELECT FROM alkstore.schedules s
-    WHERE s.name = move_calendar.name AND alkstore_front.placed_shard(s.queue, true)
-      IS DISTINCT FROM alkstore_front.placed_shard(move_calendar.queue, true))
-  THEN
-    RETURN run_times;
-  END IF;
-  PERFORM alkstore._check_public_name('queue', queue);
-  PERFORM alkstore_front.check_calendar(queue, spec, run_times, payloads);
-  PERFORM alkstore_front.set_schedule(
-    name, '@every 1d', queue, payload, NULL, NULL, job_payload, catch_up, priority, max_attempts, expires_s, '9999-01-01 00:00:00+00',
-    unique_key, serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
-  PERFORM alkstore_front.keep_pause(name, queue);
-  SELECT max(r.fired_until) INTO retired_at FROM alkstore_front.retire_elsewhere(name, queue) r WHERE alkstore._wake(r.old_queue) IS NOT NULL;
-  PERFORM alkstore_front.schedule(
-    name, '@every 2147483647s', queue, payload, NULL, NULL, NULL, retired_at + interval '2147483647 seconds', NULL, NULL);
-  -- The new shard's clock may be behind, so the times that the old shard has passed are replaced by one that is always ignored.
-  RETURN ARRAY(
-    SELECT CASE WHEN date_trunc('second', g.run_at) <= retired_at THEN timestamptz '0001-01-01 00:00:00+00' ELSE g.run_at END
-    FROM unnest(run_times) WITH ORDINALITY g (run_at, position) ORDER BY g.position);
-END $$;
-
 CREATE OR REPLACE FUNCTION alkstore_front.shares_slots(text) RETURNS boolean LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON alkstore_front.checked_shard(split_part($1, '/tenant=', 1));
@@ -289,6 +216,8 @@ BEGIN
 END $$;
 $script$;
 
+\ir front/schedules.sql
+
 -- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages and grants.
 SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
@@ -317,6 +246,7 @@ GROUP BY t.name ORDER BY t.name;
 \ir front/spread_views.sql
 \ir front/placement_changes.sql
 \ir front/spread_tenants.sql
+\ir front/move_tenant.sql
 
 -- Each view and call needs two functions: an inner PL/Proxy function, and a wrapper that does what PL/Proxy cannot. The wrapper
 -- accepts a payload of any type, sends wake-up notifications and preserves error messages. This is its format() template, whose
@@ -388,6 +318,7 @@ WITH call AS (
       WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'queue_shard(queue)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN 'checked_shard(''__alkstore_scheduler'')'
       WHEN p.proargnames[1] = 'outbox' THEN 'queue_shard(''__alkstore_outbox_'' || $1)'
+      WHEN p.proname IN ('get_status', 'get_history', 'get_batch', 'get_child_results', 'get_parent') THEN 'history_shard($1, $2)'
       WHEN p.proargnames[1:2] = '{queue,job_id}' THEN 'job_shard($1, $2)'
       WHEN p.proargnames[1] = 'queue' THEN 'queue_shard($1)'
       ELSE 'checked_shard(coalesce($1, ''''))'
@@ -497,112 +428,9 @@ FROM call c ORDER BY c.name;
 SELECT format('COMMENT ON FUNCTION %s IS %L;', p.oid::regprocedure, obj_description(p.oid, 'pg_proc'))
 FROM pg_catalog.pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^_' ORDER BY p.proname;
 
+\ir front/grants.sql
+
 SELECT $script$
-REVOKE ALL ON ALL FUNCTIONS IN SCHEMA alkstore, alkstore_front FROM PUBLIC;
-DO $$
-DECLARE
-  known text[] := current_setting('alkstore.known');
-  statement text;
-BEGIN
-  FOR statement IN
-    WITH had AS (
-      SELECT a.grantee, array_agg(o.name::text) AS names
-      FROM (
-        SELECT p.proname, p.proacl FROM pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace
-        UNION ALL SELECT v.relname, v.relacl FROM pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace
-      ) o (name, acl), aclexplode(o.acl) a
-      GROUP BY a.grantee)
-    -- As in core/upgraded.sql, a role that had every privilege of a role kind also gets the new ones.
-    SELECT format('SELECT alkstore._grant(%L, %L)', r.rolname, kind)
-    FROM had JOIN pg_roles r ON r.oid = had.grantee, unnest('{application,producer,worker,scheduler,viewer,operator}'::text[]) kind
-    WHERE r.rolname <> current_user AND has_schema_privilege(r.oid, 'alkstore', 'USAGE')
-      AND (kind <> 'application' OR 'grant_application' = ANY (known))
-      AND had.names @> ARRAY(
-        SELECT unnest(alkstore._rights(kind)) INTERSECT SELECT unnest(known) EXCEPT SELECT '_now' WHERE kind = 'worker'
-        EXCEPT SELECT unnest('{get_job,get_history}'::text[]) WHERE kind = 'viewer' AND 'get_status' <> ALL (known))
-    UNION ALL
-    -- As in core/upgraded.sql, roles that were granted privileges by hand get what the package has come to need for the same work.
-    -- A row applies if the earlier router lacked the object in its last column.
-    SELECT format('GRANT %s TO %s', o.privilege, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
-    FROM had JOIN (VALUES
-      -- Generated by make generate: upgrade grants
-      ('limits', '{claim, outbox_claim, queue_stats}', 'limits'),
-      ('limit_usage', '{claim, outbox_claim, queue_stats}', 'limit_usage'),
-      ('claim_with_capacity', '{claim}', 'claim_with_capacity'),
-      ('settle_batch', '{ack, ack_batch}', 'settle_batch'),
-      ('find_claims', '{claim, outbox_claim}', 'find_claims'),
-      ('outbox_claim_with_capacity', '{outbox_claim}', 'outbox_claim_with_capacity'),
-      ('set_schedule', '{schedule}', 'set_schedule'),
-      ('extend_calendar', '{schedule}', 'extend_calendar'),
-      ('schedule_details', '{schedules}', 'schedule_details'),
-      ('planned_runs', '{schedules}', 'planned_runs'),
-      ('_held_queues', '{queue_stats}', '_held_queues'),
-      ('_jobs_by_error', '{dead_jobs}', '_jobs_by_error'),
-      ('child_jobs', '{jobs}', 'child_jobs'),
-      ('job_history', '{jobs}', 'job_history'),
-      ('queue_settings', '{claim, outbox_claim, queue_stats}', 'queue_settings'),
-      ('finished_job_details', '{jobs}', 'job_history'),
-      ('_postponed_parents', '{claim}', '_postponed_parents'),
-      ('active_tenants', '{claim}', 'active_tenants'),
-      ('queue_totals', '{queue_stats}', 'queue_totals'),
-      ('tenant_stats', '{queue_stats}', 'tenant_stats'),
-      ('is_notice', '{get_job}', 'is_notice'),
-      ('pause_schedule', '{unschedule}', 'pause_schedule'),
-      ('schedule_status', '{schedules}', 'schedule_status'),
-      ('cancel_batch', '{cancel}', 'cancel_batch'),
-      ('batches', '{jobs}', 'batches'),
-      ('get_batch', '{child_jobs, jobs}', 'get_batch'),
-      ('get_parent', '{add_children, claim}', 'get_parent'),
-      ('get_status', '{get_job, jobs}', 'get_status'),
-      ('set_progress', '{heartbeat}', 'set_progress'),
-      ('set_result', '{ack, ack_batch}', 'set_result'),
-      ('get_child_results', '{get_job, jobs}', 'get_child_results'),
-      ('set_shared_limit', '{set_limit}', 'set_shared_limit'),
-      ('shared_limits', '{claim, outbox_claim, queue_stats, limits}', 'shared_limits'),
-      ('live_job_details', '{jobs}', 'live_job_details'),
-      ('dead_job_details', '{jobs, dead_jobs}', 'dead_job_details'),
-      ('finished_job_details', '{job_history}', 'finished_job_details'),
-      ('check_in_tasks', '{check_in}', 'check_in_tasks'),
-      ('task_activity', '{activity}', 'task_activity'),
-      ('task_stats', '{activity}', 'task_stats'),
-      ('backlog_history', '{activity}', 'backlog_history'),
-      ('enqueue_batch', '{enqueue}', 'claim_with_key_prefetch'),
-      ('claim_with_key_prefetch', '{claim, claim_with_capacity}', 'claim_with_key_prefetch'),
-      ('outbox_claim_with_key_prefetch', '{outbox_claim, outbox_claim_with_capacity}', 'outbox_claim_with_key_prefetch'),
-      ('claim_job', '{claim}', 'claim_job'),
-      ('debounce', '{replace_job}', 'debounce'),
-      ('_jobs_by_notice', '{claim}', '_jobs_by_notice'),
-      ('end_claims', '{heartbeat}', 'end_claims'),
-      ('ack_with_results', '{ack, ack_batch, set_result}', 'ack_with_results')
-      -- End of generated lines
-    ) n (name, held, added) ON had.names && n.held::text[]
-    JOIN (
-      SELECT p.proname, 'EXECUTE ON FUNCTION ' || p.oid::regprocedure::text FROM pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace
-      UNION ALL SELECT v.relname, 'SELECT ON ' || v.oid::regclass::text FROM pg_class v WHERE v.relnamespace = 'alkstore'::regnamespace
-    ) o (name, privilege) ON o.name = n.name
-    WHERE n.added <> ALL (known)
-    UNION ALL
-    -- A view calls its function with the reader's privileges. The function cannot be called directly, because no other role has
-    -- USAGE on its schema.
-    SELECT format('GRANT EXECUTE ON FUNCTION %s TO PUBLIC', p.oid::regprocedure)
-    FROM pg_proc p WHERE p.pronamespace = 'alkstore_front'::regnamespace AND p.proname ~ '^view_'
-    UNION ALL
-    -- Roles that can read the jobs view also need the views that put jobs in order, which an earlier router did not have.
-    SELECT format('GRANT SELECT ON %s TO %s', v.oid::regclass, CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END)
-    FROM pg_class j, aclexplode(j.relacl) a, pg_class v
-    WHERE j.oid = 'alkstore.jobs'::regclass AND a.privilege_type = 'SELECT' AND v.relnamespace = j.relnamespace AND v.relname ~ '^_jobs_by_'
-    UNION ALL
-    -- A function that has gained optional arguments replaces its earlier overload and inherits its grants.
-    SELECT concat(
-      (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
-       FROM aclexplode(o.proacl) a),
-      CASE WHEN o.proname !~ 'sweep_expired$|^release$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
-    FROM pg_proc o JOIN pg_proc n ON (n.pronamespace, n.proname) = (o.pronamespace, o.proname) AND n.pronargs > o.pronargs
-    WHERE o.pronamespace IN ('alkstore'::regnamespace, 'alkstore_front'::regnamespace)
-  LOOP
-    EXECUTE statement;
-  END LOOP;
-END $$;
 COMMIT;
 
 -- Copy the settings that changed meanwhile. Each queue has its own transaction, because workers lock their queues in any order.

@@ -49,10 +49,10 @@ def generate() -> Outputs:
         if name in views or not name.startswith("_"):
             routed.append(f"('{name}', {held}, '{_ADDED_INSTEAD.get((version, name), name)}')")
     yield with_regions("sql/postgres/core/upgraded.sql", {"upgrade grants": ",\n".join(direct)})
+    yield with_regions("sql/postgres/front/grants.sql", {"upgrade grants": ",\n".join(routed)})
     yield with_regions(
         "sql/postgres/front.sql",
         {
-            "upgrade grants": ",\n".join(routed),
             "calls that wake": _routed_as("wakes"),
             "calls that only read": _routed_as("reads"),
         },

@@ -153,7 +153,7 @@ def test_a_shard_outage_fails_only_the_calls_that_need_that_shard(
         here, away = map(store.queue, QUEUES)
         with outage(shards[1]):
             assert here.enqueue(1) == 1
-            for call in (lambda: away.enqueue(1), here.dead_jobs, store.fire_schedules):
+            for call in (lambda: away.enqueue(1), here.dead_jobs, store.payload_limit):
                 with pytest.raises(alkstore.Unavailable):
                     call()
         assert away.enqueue(1) == 1

@@ -33,8 +33,8 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     page = PAGE.replace("DATABASE jobs", f"DATABASE {name}").replace("'postgres'", f"'{user}'")
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
-    examples = [block for block in blocks(page, "sql") if "move_tenant" not in block]
-    configure_shards, tenants, notices, add_shard, grow, routers, spread, produce, move = examples
+    configure_shards, tenants, notices, add_shard, grow, *rest = blocks(page, "sql")
+    move_tenant, routers, spread, produce, move = rest
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
@@ -72,6 +72,8 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
             ids = [store.queue(f"emails/tenant={n}").enqueue(1) for n in range(40)]
             assert {job_id // RANGE for job_id in ids[:20]} == {0, 1}
             assert {job_id // RANGE for job_id in ids[20:]} == {0, 1, 2}
+            rows(hosts["front2"], move_tenant)
+            assert store.queue("emails/tenant=acme").enqueue(1) // RANGE == 1
     with alkstore.open(shards[old]) as store:
         left = store.queue("reports").claim_batch("w", 9)
         assert [job.payload for job in left] == ["before", "still"]
