@@ -105,7 +105,7 @@ def finish_a_job(select: Select) -> int:
 def test_every_table_with_a_queue_is_considered(shards: list[str]) -> None:
     query = """
         SELECT c.relname, a.attname FROM pg_class c JOIN pg_attribute a ON a.attrelid = c.oid
-        WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('r', 'p') AND attnum > 0"""
+        WHERE relnamespace = 'alkstore'::regnamespace AND relkind IN ('r', 'p') AND attnum > 0"""
     columns = rows(shards[0], query)
     tables = {table for table, column in columns if "queue" in column}
     assert tables == set(" ".join(TABLES.values()).split()), "update front/move_tenant.sql"
@@ -322,9 +322,10 @@ def test_a_router_that_fails_midway_holds_the_tenant_until_a_repeat(
     producer_url: str, select: Select, shards: list[str]
 ) -> None:
     select(CONFIGURE)
-    with psycopg.connect(producer_url) as blocker, pytest.raises(errors.LockNotAvailable):
+    with psycopg.connect(producer_url) as blocker:
         blocker.execute("LOCK alkstore_front.pin IN SHARE MODE")
-        select(MOVE)
+        with pytest.raises(errors.LockNotAvailable):
+            select(MOVE)
     job = select(ENQUEUE)
     with pytest.raises(errors.SerializationFailure):  # this isolation level does not wait
         rows(producer_url, f"SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT {ENQUEUE}")
