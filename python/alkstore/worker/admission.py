@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import threading
 import time
 from collections.abc import Callable, Container, Iterable
@@ -12,6 +13,8 @@ from queue import Empty, SimpleQueue
 from ..calls.arguments import split_tenant
 from ..engines.retries import LogThrottle
 from ..stop import StopToken
+
+log = logging.getLogger("alkstore")
 
 _RETRY_S, _MAX_RETRY_S = 1.0, 60.0
 _RETRY_FACTOR = 10  # times the duration of a failed check, so that timeouts leave time for others
@@ -60,17 +63,19 @@ class Admission:
 
     def _check(self, queue: str) -> None:
         started_at, base = time.monotonic(), split_tenant(queue)[0]
-        reason: object
         try:
-            if (reason := self._prepare(queue)) is None:
+            reason = self._prepare(queue)
+        except Exception as error:
+            self._log_throttled("queue %r: jobs wait for the declared settings: %s", base, error)
+        else:
+            if reason is None:
                 self._admitted.add(queue)
                 self._refused.discard(base)
                 self.on_admitted()
                 return
-            self._refused.add(base)
-        except Exception as error:
-            reason = error
-        self._log_throttled("queue %r: jobs wait for the declared settings: %s", base, reason)
+            if base not in self._refused:  # the throttle could drop this for the outage's errors
+                self._refused.add(base)
+                log.warning("queue %r: jobs wait for the declared settings: %s", base, reason)
         # Thousands of tenants may be waiting, and each check reads the settings.
         waiting = max(1, len(self._check_at) - len(self._admitted))
         wait_s = _RETRY_FACTOR * waiting * (time.monotonic() - started_at)

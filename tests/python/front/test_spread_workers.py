@@ -232,7 +232,7 @@ def test_an_app_starts_during_an_outage_if_its_settings_are_stored(
                 same.work.using(tenant=TENANTS[1 - down]).enqueue(text)
             with changed.serving() as worker:
                 until(lambda: "cannot set the limit" in caplog.text)
-                assert "declarations" in run._HealthChecks(worker)._why_not_ready()
+                until(lambda: "declarations" in run._HealthChecks(worker)._why_not_ready())
             assert not changed.ran
             stack.enter_context(same.serving())
             schedule_work(shards, 1 - down)
