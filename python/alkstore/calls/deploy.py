@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 
 from . import Call, Calls, Rows
+from .reserved import TENANT_MARK
 
 # For a plain psycopg connection, because a role without grants cannot open a store.
 ROLE_AND_QUOTED_NAME = "SELECT current_user::text, quote_ident(%s)"
@@ -64,5 +65,5 @@ def _from_reachable_shards(columns: str, view: str, queue: str) -> Call[Rows]:
         SELECT queue, {columns} FROM alkstore.{view}
         WHERE (SELECT set_config('alkstore._skip_down_shards', 'on', true)
                 || set_config('alkstore._settings_of', $1::text, true)) <> ''
-            AND starts_with($1::text || '/tenant=', queue)"""
+            AND starts_with($1::text || '{TENANT_MARK}', queue)"""
     return Call(sql, (queue,), list)
