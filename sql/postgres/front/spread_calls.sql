@@ -98,7 +98,7 @@ SELECT jsonb_object_agg(name, jsonb_build_object('test', c.test, 'statements', c
 FROM (VALUES
   ('{pause,resume,set_history,set_dead_notice}'::text[], 'has_copied_settings(queue)', :'change'),
   ('{set_limit}', 'has_copied_limits(queue)', :'change'),
-  ('{purge_history}', 'has_copied_settings(queue)', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
+  ('{purge_history}', 'has_spread_history(queue)', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
   -- A worker lists the tenants of all its queues in one statement, so a queue that is not spread must not fail it either.
   ('{active_tenants}', 'has_several_shards()', $$DECLARE names text[]; BEGIN
     $$ || format(:'visit', 's', $$CONTINUE WHEN NOT alkstore_front.is_spread(queue) AND shard <> alkstore_front.queue_shard(queue);
@@ -112,7 +112,7 @@ FROM (VALUES
     ORDER BY min(f.boundary) OVER (PARTITION BY f.name), f.name COLLATE "C", f.boundary;
     END$$),
   -- The shards share the batch size. A shard is finished once both of its counts stay below the size that it was given.
-  ('{sweep_expired}', 'has_copied_settings(queue)', $$DECLARE size bigint := %2$s; room bigint; step record; BEGIN
+  ('{sweep_expired}', 'has_spread_history(queue)', $$DECLARE size bigint := %2$s; room bigint; step record; BEGIN
     expired := 0;
     pruned := 0;
     $$ || format(:'visit', 'random()', $$LOOP

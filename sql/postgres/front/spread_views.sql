@@ -45,7 +45,7 @@ AS $$
      '-- run a worker directly on that shard, and give every router the same alkstore_front.shard and alkstore_front.spread_queues'
    FROM unnest(alkstore_front.shards()) s, alkstore_front.on_shard_queue_stats(s) t, alkstore_front.spread_queues q
    WHERE starts_with(t.queue, q.queue || '/tenant=') AND t.ready + t.delayed + t.processing + t.lapsed + t.waiting > 0
-     AND NOT alkstore_front.is_everywhere(t.queue) AND alkstore_front.shard(alkstore_front.spread_route(t.queue)) IS DISTINCT FROM s
+     AND NOT alkstore_front.is_everywhere(t.queue) AND alkstore_front.placed_shard(t.queue) IS DISTINCT FROM s
    ORDER BY q.queue, t.queue)
 $$;
 $script$;
