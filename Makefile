@@ -23,7 +23,7 @@ unexport PYTHONDONTWRITEBYTECODE
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
 	test-newest-python test-oldest-libraries test-windows compare sustained instructions generate \
-	test-setup test-quick-sql test-quick-python test-large-payloads
+	test-setup test-quick-sql test-quick-python test-large-payloads torture-router
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -310,6 +310,10 @@ torture-network: venv
 # Skipped if PgBouncer is not installed.
 torture-pgbouncer: venv
 	$(PY) -m tests.torture.network --pgbouncer $(OPTIONS)
+
+torture-router: venv
+	$(PY) $(INSTALL_PACKAGES) plproxy
+	$(PY) -m tests.torture.router
 
 # The result is committed, so that a diff shows any change in cost. It is reproducible to within 2%.
 instructions: venv

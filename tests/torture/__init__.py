@@ -69,6 +69,12 @@ The network scenario runs Workers on PostgreSQL behind proxies. It has its own w
     network_faults    latency and cuts, and callers that hold transactions open
     audit_network     attempts, lost claims, and progress during a lock
 
+The router scenario grows a queue from one shard to three, moves a tenant and crashes shards:
+
+    router            command line; the servers, the producers and the operator's steps
+    router_tasks      the App
+    audit_router      lost jobs, serial keys, results, and the placement of tenants
+
 Two standalone scenarios use neither the journals nor the audit:
 
     poison            jobs that kill their worker
