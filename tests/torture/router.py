@@ -39,6 +39,7 @@ from tests.torture.network import CHECK_S, CHECKS, print_findings
 from tests.torture.router_tasks import QUEUE, declare
 
 ROUTERS = (0, 1)
+PAUSE_S = 0.05  # between a producer's pairs of jobs
 # While the shards are added, these tenants have nothing but a stored result.
 IDLE_TENANTS = [f"idle-{number}" for number in range(10)]
 ROUTER_SETUP = """
@@ -56,6 +57,7 @@ class Run:
         self.journal = Journal(folder, "client")
         self.tokens = itertools.count(1)
         self.stop = threading.Event()
+        self.pause_s = PAUSE_S
         self.producers: list[Future[None]] = []
         self.workers: dict[int, tuple[str, subprocess.Popen[bytes]]] = {}
         self.busy_tenants: list[str | None] = [None, *(f"old-{number}" for number in range(4))]
@@ -205,7 +207,7 @@ class Run:
         """Keep enqueueing for the busy tenants, and for tenants that have never had a job."""
 
         def produce(key: str, next_tenant: Callable[[], str | None]) -> None:
-            while not self.stop.wait(0.05):
+            while not self.stop.wait(self.pause_s):
                 tenant = next_tenant()
                 for router in random.sample(ROUTERS, 2):
                     self.try_enqueue(tenant, key, router)
@@ -281,7 +283,9 @@ class Run:
         self.wait_until(f"workers run jobs from shards: {sorted(missing)}", has_progressed)
 
     def wait_until(self, description: str, condition: Callable[[], Any]) -> Any:
-        for _ in range(CHECKS):
+        for check in range(CHECKS):
+            # The producers slow down during a long wait, so that starved workers can catch up.
+            self.pause_s = PAUSE_S * min(1 + check / 4, 20)
             if result := condition():
                 return result
             for name, process in self.workers.values():
