@@ -19,7 +19,7 @@ from ..consume.notices import takes_notices, task_queue_tests
 from ..job import JobHandle
 from ..taskcore.declarations import check_keep_result, check_periodic_call, exception_classes
 from ..taskcore.deploy.settings import QueueSettings
-from ..taskcore.enqueue.continuation import Continuation, failing_if_refused
+from ..taskcore.enqueue.continuation import Continuation
 from ..taskcore.enqueue.producer import PreparedCall
 from ..taskcore.execution.attempts import current_job
 from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
@@ -180,9 +180,8 @@ def continue_with(
     Returns:
         A result for each call, or none if the claim has expired or the job was cancelled.
     """
-    with failing_if_refused():
-        after = Continuation(current_job(), inherit_tenant, declared_limits(), _escaped_limits)
-        return DjangoTree(calls, after).send()
+    after = Continuation(current_job(), inherit_tenant, declared_limits(), _escaped_limits)
+    return DjangoTree(calls, after).send()
 
 
 async def acontinue_with(

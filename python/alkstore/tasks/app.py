@@ -44,7 +44,7 @@ from ..taskcore.declarations import (
 )
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.enqueue.batches import Tree
-from ..taskcore.enqueue.continuation import Continuation, failing_if_refused
+from ..taskcore.enqueue.continuation import Continuation
 from ..taskcore.enqueue.mistakes import Mistakes
 from ..taskcore.execution.attempts import current_job
 from ..taskcore.execution.dead_jobs import OMITTED, DeadJob, dead_hook
@@ -265,9 +265,6 @@ class App:
         job is not retried. If any call has a `tx`, that transaction is used. Otherwise, like a
         job's methods, it joins your own transaction if that would block it.
 
-        If the calls are refused, as for an invalid option, a missing grant or a router, and the
-        task does not catch the error, the job moves to the dead-letter queue without a retry.
-
         Args:
             inherit_tenant: True gives the running job's tenant to every call that names none,
                 including nested calls. With False, they have no tenant. None uses the app's
@@ -283,17 +280,15 @@ class App:
             InvalidOption: `tx` is a PostgreSQL connection in autocommit mode, outside a
                 transaction. See also `Batch.enqueue()`.
         """
-        with failing_if_refused():
-            after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
-            return Tree(self._database, calls, after).enqueue()
+        after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
+        return Tree(self._database, calls, after).enqueue()
 
     async def acontinue_with(
         self, calls: Iterable[PreparedCall], *, inherit_tenant: bool | None = None
     ) -> list[int]:
         """The async version of `App.continue_with()`."""
-        with failing_if_refused():
-            after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
-            return await Tree(self._database, calls, after).aenqueue()
+        after = Continuation(current_job(), inherit_tenant, self._limits, self._escaped_limits)
+        return await Tree(self._database, calls, after).aenqueue()
 
     def erase_tenant(self, tenant: str | int | UUID, *, tx: SyncTx | None = None) -> int:
         """Permanently delete a tenant's jobs, history, schedules and settings in every queue.

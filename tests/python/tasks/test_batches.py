@@ -259,19 +259,13 @@ def test_a_child_adds_to_its_batch_once_despite_retries(shop, is_async):
 
     def split():
         parents.append(current_job().parent_id())
-        try:
-            shop.log.append(len(app.continue_with(more())))
-        except InvalidOption as error:
-            raise Retry("refused") from error
+        shop.log.append(len(app.continue_with(more())))
         with pytest.raises(RuntimeError, match="cannot continue after its ack"):
             app.continue_with(more())
 
     async def split_async():
         parents.append(await current_job().parent_id())
-        try:
-            shop.log.append(len(await app.acontinue_with(more())))
-        except InvalidOption as error:
-            raise Retry("refused") from error
+        shop.log.append(len(await app.acontinue_with(more())))
         with pytest.raises(RuntimeError, match="cannot continue after its ack"):
             await app.acontinue_with(more())
 
@@ -336,7 +330,7 @@ def test_a_child_cannot_continue_on_a_postgres_connection_in_autocommit_mode(pg_
         job_id = shop.finish.after([split.prepare()]).enqueue()
         with pytest.raises(InvalidOption, match="autocommit mode"):
             drain(app)
-        assert (pending(shop), shop.finish.get_progress(job_id)) == ((1, 0), (0, 1, 0))
+        assert (pending(shop), shop.finish.get_progress(job_id).remaining) == ((1, 0), 1)
 
 
 # Workers

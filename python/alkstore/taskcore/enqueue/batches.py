@@ -241,9 +241,7 @@ def _checked_calls(
 ) -> tuple[tuple[PreparedCall, ...], tuple[int, int]]:
     """Return the calls and their `_size`. An oversized batch is not read further."""
     if isinstance(calls, PreparedCall | BaseBatch):
-        raise without_retry(
-            TypeError("expected an iterable of calls from prepare(): put a single one in a list")
-        )
+        raise TypeError("expected an iterable of calls from prepare(): put a single one in a list")
     checked, jobs, size = [], 0, 0
     for call in calls:
         if not isinstance(call, PreparedCall):

@@ -4,22 +4,14 @@ from __future__ import annotations
 
 import logging
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping
-from contextlib import contextmanager
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Any
 
 from ...calls import Call, Calls, Script
 from ...calls.arguments import split_tenant, tenant_prefix
 from ...calls.atomic import Savepoint
-from ...errors import (
-    InvalidName,
-    InvalidOption,
-    InvalidPayload,
-    driver_error,
-    is_missing_privilege,
-    without_retry,
-)
+from ...errors import InvalidOption
 from ...job import JobHandle, Limit
 from ..declarations import check_inherit_tenant
 from ..execution.dead_jobs import is_notice
@@ -29,21 +21,6 @@ log = logging.getLogger("alkstore.tasks")
 _CANCELLED = "the batch has been cancelled"  # the contract's message for add_children
 _ENQUEUE_LEASE_S = 86400  # outlasts any enqueue, and ends with the ack or a rollback
 _SAVEPOINT = Savepoint("alkstore_continuation")
-
-
-@contextmanager
-def failing_if_refused() -> Iterator[None]:
-    """A retry would repeat the task's work, only to be refused again at its last step."""
-    try:
-        yield
-    except Exception as error:
-        if (
-            isinstance(error, InvalidName | InvalidOption | InvalidPayload)
-            or is_missing_privilege(driver_error(error))
-            or "statement pooling mode" in str(error)  # PgBouncer allows no transaction
-        ):
-            without_retry(error)
-        raise
 
 
 @dataclass(frozen=True)
