@@ -33,16 +33,21 @@ from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.workers import execute
 
 DOCS = Path(__file__).parents[3] / "docs"
+ROLES = DOCS / "operations/roles.md"
 AT_ONCE = 8
 
 
 def read(name: str, *kinds: str) -> str:
-    """Return a page, after checking that it has only the kinds of code block that its tests run."""
+    """Return a page, after checking that it has only the kinds of code block that its tests run.
+
+    The grants that operations/roles.md lists for the page are appended, for `granted`.
+    """
     text = (DOCS / f"{name}.md").read_text()
     found = [kind for kind, _ in BLOCK.findall(text)]
     assert set(found) == set(kinds)
     assert text.count("```") == 2 * len(found)
-    return text
+    rows = re.findall(rf"^\|.*\(\.\./{name}\.md.*", ROLES.read_text(), re.MULTILINE)
+    return text + " ".join(re.findall(r"`grant_\w+`", "".join(rows)))
 
 
 @contextmanager
