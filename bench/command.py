@@ -3,9 +3,9 @@
     python -m bench command --engine postgres    # under a minute for each engine
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
-Each worker is a real process that drains a backlog of empty tasks and logs to a file. The first
-row is the worker of `python -m bench compare`, which logs nothing. Start-up is not measured.
-On SQLite, the app uses synchronous="normal" as that worker does, and Django uses its defaults.
+Each worker is a real process that drains a backlog of empty tasks and logs to a file.
+Start-up is not measured. A run of all rows on both engines rewrites the summary in
+docs/performance.md.
 """
 
 from __future__ import annotations
@@ -25,8 +25,7 @@ from bench.harness.databases import Database, process_cpu_s, stat, temporary_dat
 from bench.harness.rounds import Figures, interleave, ratio
 from tests.harness import releases
 
-APP = "bench.programs.command_app"
-COMMAND = f"alkstore worker {APP}:app"
+COMMAND = "alkstore worker bench.programs.command_app:app"
 DJANGO = "bench.programs.command_django alkstore_worker"
 
 
@@ -46,9 +45,8 @@ class Result(NamedTuple):
     server_us: float
 
 
-BASELINE = Case("`app.worker(concurrency=10)`, no log", APP, 15_000)
 CASES = {
-    "default": Case("`alkstore worker`", COMMAND, 15_000),
+    "default": Case("`alkstore worker`, default options", COMMAND, 15_000),
     "quiet": Case("`--log-level warning`", f"{COMMAND} --log-level warning", 15_000),
     "threads": Case("`--concurrency 10`", f"{COMMAND} --concurrency 10", 7000),
     "processes": Case("`--processes 1`", f"{COMMAND} --processes 1", 1500),
@@ -123,16 +121,9 @@ def measure(database: Database, scale: float, case: Case) -> Result:
     return Result(tasks / wall_s, worker_s / tasks * 1e6, server_s / tasks * 1e6)
 
 
-def row(case: Case, results: list[Result], baselines: list[Result]) -> list[str]:
-    rates, worker_us, server_us = zip(*results, strict=True)
-    baseline_us = [each.worker_us for each in baselines]
-    return [
-        case.title,
-        str(Figures(rates)),
-        f"{median(worker_us):.0f}",
-        ratio(worker_us, baseline_us) if all(baseline_us) else "-",
-        f"{median(server_us):.0f}" if any(server_us) else "-",
-    ]
+def cells(results: list[Result]) -> list[str]:
+    cpu_us = median(each.worker_us + each.server_us for each in results)
+    return [str(Figures([each.rate for each in results])), report.short(cpu_us)]
 
 
 def against(release: str, database: Database, names: list[str], scale: float, rounds: int) -> str:
@@ -157,21 +148,26 @@ def against(release: str, database: Database, names: list[str], scale: float, ro
 
 def main() -> None:
     parser = options.parser(__doc__, rounds=3, engine=True)
-    parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows and the first")
+    parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows")
     parser.add_argument(
         "--scale", type=options.positive(float), default=1, help="multiplies the backlog (1)"
     )
     parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
     args = parser.parse_args()
     names = args.only or list(CASES)
-    cases = [BASELINE, *(CASES[name] for name in names)]
-    columns = ["tasks/s", "worker CPU, µs", "to the first row", "server CPU, µs"]
+    header, rows = [""], {CASES[name]: [CASES[name].title] for name in names}
     with temporary_databases(args.engine) as databases:
         for database in databases:
             install(database, None)
             if args.against:
                 print(against(args.against, database, names, args.scale, args.rounds), end="\n\n")
                 continue
-            results = interleave(cases, partial(measure, database, args.scale), args.rounds)
-            rows = [row(case, results[case], results[BASELINE]) for case in results]
-            print(report.table([database.title, *columns], rows), end="\n\n")
+            results = interleave(list(rows), partial(measure, database, args.scale), args.rounds)
+            header += [f"{database.title}, tasks/s", "CPU time, µs"]
+            for case, row in rows.items():
+                row += cells(results[case])
+    if not args.against:
+        table = report.table(header, rows.values())
+        text = f"{table}\n\nMedians and ranges of {args.rounds} rounds; {report.conditions()}."
+        print(text)
+        report.publish("command", text, to_page=not (args.engine or args.only) and args.scale == 1)

@@ -73,6 +73,7 @@ class Comparison:
                     self._versions[peer.package] += f" on Redis {redis.version()}"
                 else:
                     stores[peer] = self._databases[peer.engine]
+        self._notes.clear()  # they were logged, and the tables do not list those peers
         if "pgmq" in packages and "PostgreSQL" in self._databases and exercises == EXERCISES:
             with self._noting_errors("The comparison in SQL failed"):
                 self._sql_section = enqueue_batch.measure(3 if size is QUICK else None)
@@ -131,7 +132,7 @@ class Comparison:
         engines = {self._databases[name].title: each for name, each in self._results.items()}
         parts = [page.markdown(engines, self._versions)]
         if self._notes:
-            parts += ["Notes on this run:", "\n".join(f"- {note}" for note in self._notes)]
+            parts += ["These measurements failed:", "\n".join(f"- {note}" for note in self._notes)]
         if self._sql_section:
             parts += ["## Bulk enqueue in SQL", self._sql_section]
         text = "\n\n".join(parts)

@@ -45,11 +45,7 @@ def measure(rounds: int | None = None) -> str:
     ours, theirs = rates.values()
     header = [f"Medians of {rounds} rounds", "alkstore, jobs/s", "pgmq, jobs/s", "ratio to pgmq"]
     medians = [report.short(median(values)) for values in (ours, theirs)]
-    text = report.table(header, [["`enqueue_batch` of 100", *medians, ratio(ours, theirs)]])
-    factor = median(b / a for a, b in zip(ours, theirs, strict=True))
-    if round(factor, 2) > 1:
-        text += f"\n\nalkstore loses to pgmq here, by a factor of {factor:.2f}."
-    return text
+    return report.table(header, [["`enqueue_batch` of 100", *medians, ratio(ours, theirs)]])
 
 
 def main() -> None:

@@ -14,7 +14,6 @@ import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
-from statistics import median
 from typing import NamedTuple
 
 from bench.harness import options, report
@@ -96,16 +95,13 @@ def throughput(databases: list[Database], workloads: list[str], rounds: int, sca
     names = [name for name in WORKLOADS if name == "plain" or name in workloads]
     cases = [Case(each, CHECKOUT, name) for each in databases for name in names]
     rates = measure_rates(cases, rounds, scale)
-    tables = []
-    for database in databases:
-        plain, rows = rates[Case(database, CHECKOUT, "plain")], []
-        for name in names:
-            own = rates[Case(database, CHECKOUT, name)]
-            share = "" if name == "plain" else ratio(own, plain)
-            rows.append([WORKLOADS[name], report.short(median(own)), share])
-        header = [database.title, "jobs/s", "ratio to plain jobs"]
-        tables.append(report.table(header, rows))
-    return "\n\n".join(tables)
+    rows = [
+        [WORKLOADS[name]]
+        + [ratio(*(rates[Case(d, CHECKOUT, w)] for w in (name, "plain"))) for d in databases]
+        for name in names
+        if name != "plain"
+    ]
+    return report.table(["Throughput, to plain jobs", *(each.title for each in databases)], rows)
 
 
 def idle(databases: list[Database], scale: float) -> str:

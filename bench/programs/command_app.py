@@ -1,12 +1,11 @@
-"""The app of `python -m bench command`. Run as a module, it is the worker of the comparison."""
+"""The app of `python -m bench command`."""
 
 import os
 
 from alkstore.tasks import App
-from bench.peers import CONCURRENCY
 from bench.programs.command_marks import count_task
 
-app = App(os.environ["BENCH_URL"], name="bench", synchronous="normal")
+app = App(os.environ["BENCH_URL"], name="bench")
 
 # Only the rows with tenants have limits and a history.
 if shared_limit := os.environ.get("BENCH_SHARED_LIMIT"):
@@ -23,7 +22,3 @@ def job(at: float) -> None:
 def result(at: float) -> float:
     count_task()
     return at
-
-
-if __name__ == "__main__":
-    app.worker(concurrency=CONCURRENCY).run()

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 import socket
 import sys
 import time
@@ -81,7 +82,7 @@ def test_the_network_proxy_delays_both_directions_and_passes_on_the_end() -> Non
 
 @pytest.mark.parametrize(
     "name",
-    ["compare", "sustained", "workloads", "network", "limits", "tenants", "overhead", "batches"],
+    re.findall(r"<!-- python -m bench (\S+) writes", report.PAGE.read_text()),
 )
 def test_a_result_replaces_only_its_own_part_of_the_page(
     name: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
