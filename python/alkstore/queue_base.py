@@ -159,7 +159,8 @@ class QueueBase(Generic[Tx]):
         """Delete a pending or processing job.
 
         The claim of a running job becomes invalid. Its handler runs on, unless the worker has
-        `stop_cancelled=True`.
+        `stop_cancelled=True`, as task workers do by default. Such a worker stops a coroutine or a
+        child process within about five seconds, but cannot stop a thread.
 
         Returns:
             False if the queue has no live job with this ID.

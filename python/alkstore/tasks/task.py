@@ -352,8 +352,8 @@ class Task(Producer, Generic[P, R, JobId]):
     def cancel(self, job_id: int) -> bool:
         """Delete a pending or running job from the task's queue, or from that of its tenant.
 
-        If the job is running in a coroutine or a child process, the worker stops it at the next
-        heartbeat. A thread cannot be stopped.
+        If the job is running in a coroutine or a child process, the worker stops it within about
+        five seconds. A thread cannot be stopped.
 
         Returns:
             False if the queue has no live job with this ID.

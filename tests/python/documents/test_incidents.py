@@ -10,7 +10,7 @@ from tests.python.helpers.erasure import search
 from tests.python.helpers.manual import blocks
 
 PAGE = read("operations/incidents", "sql")
-QUERY_GRANTS, ACTION_GRANTS = PAGE.split("and the actions need")
+QUERY_GRANTS, ACTION_GRANTS = "grant_viewer", "grant_operator"
 ACME = "emails/tenant=acme"
 
 pytestmark = pytest.mark.parametrize("engine", ["postgres"])

@@ -28,7 +28,7 @@ PAGE = (ROOT / "docs/operations/monitoring.md").read_text()
 
 def test_every_block_is_in_a_tested_language() -> None:
     kinds = [kind for kind, _ in BLOCK.findall(PAGE)]
-    assert set(kinds) == {"console", "sql", "yaml"}
+    assert set(kinds) == {"console", "yaml"}
     assert PAGE.count("```") == 2 * len(kinds)
 
 
@@ -80,12 +80,11 @@ def test_the_listed_views_exist(store: alkstore.Store, engine: str) -> None:
 
 @pytest.fixture
 def monitoring(pg_url: str) -> Iterator[str]:
-    """The role that the page creates, with a unique name because roles are server-wide."""
+    """A read-only role, with a unique name because roles are server-wide."""
     name = f"monitoring_{os.getpid()}"
     with psycopg.connect(pg_url, autocommit=True) as owner:
         owner.execute(f"CREATE ROLE {name} LOGIN")
-        for statements in blocks(PAGE, "sql"):
-            owner.execute(statements.replace("monitoring", name))
+        owner.execute(f"SELECT alkstore.grant_viewer('{name}'); GRANT pg_monitor TO {name}")
         yield name
         owner.execute(f"DROP OWNED BY {name}; DROP ROLE {name}")
 
