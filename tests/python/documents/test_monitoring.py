@@ -65,7 +65,7 @@ def test_every_finding_is_explained() -> None:
     doctor = clauses()["doctor"].text
     troubleshooting = (ROOT / "docs/operations/troubleshooting.md").read_text()
     defined = " ".join(re.findall(r"^\| (`.*?) \|", doctor, re.MULTILINE))
-    explained = " ".join(re.findall(r"^- (`.*?`): ", troubleshooting, re.MULTILINE))
+    explained = " ".join(re.findall(r"^- (\*\*.*?`\)):", troubleshooting, re.MULTILINE))
     expected = [*re.findall("`(.*?)`", defined), "old package", "old schema"]
     assert sorted(re.findall("`(.*?)`", explained)) == sorted(expected)
 
