@@ -226,6 +226,13 @@ class App:
 
         Options that are not listed below are the same as for `Queue.enqueue()` and `Store.queue()`.
 
+        `overlap=False` applies to each queue and tenant separately. To let schedules or jobs
+        exclude each other, give them the same `using(serial_key=...)`, which replaces the option's
+        own key. A run does not wait for tasks that the previous run enqueued, for a job from before
+        you added the option, or for a handler that continues after losing its claim. To run every
+        time of a `Cron` in order and skip none, omit the option and call
+        `using(serial_key=...).schedule()`.
+
         Args:
             name: The name that identifies the task in payloads. The default is the function's
                 module and name, such as `shop.welcome`.
@@ -264,6 +271,11 @@ class App:
         however often the task is attempted. Make this the last step of the task, because an acked
         job is not retried. If any call has a `tx`, that transaction is used. Otherwise, like a
         job's methods, it joins your own transaction if that would block it.
+
+        Do not catch `Unavailable` to repeat the call: the job is retried if the transaction did not
+        commit. A permanent error moves the job to the dead-letter queue, unless the task catches
+        it. This covers an invalid name, option or payload, a missing grant, and a connection
+        without transactions, such as PgBouncer in statement mode.
 
         Args:
             inherit_tenant: True gives the running job's tenant to every call that names none,
@@ -388,6 +400,15 @@ class App:
 
         Each worker of the app turns on `Queue.set_dead_notice()` for the app's queues when it
         starts. A death then enqueues a notice, which is a job that runs the hook at least once.
+
+        By default, the queue's backlog and limits do not delay notices. Pausing the queue does, and
+        notices take turns with its tenants. To avoid that, pass `notice_queue`, which workers also
+        serve unless `--queues` omits it.
+
+        A notice has three attempts, and then dies without a further notice. You can revive it
+        within the reported job's `dead_letter_retention_s`. Middleware does not run around the
+        hook. A job that only imitates a notice dies without running the hook. A worker without a
+        hook treats a notice as an unknown task, in case a newer worker has one.
 
         Args:
             function: A function or coroutine function that takes a `DeadJob`. None turns the

@@ -130,6 +130,16 @@ class Task(Producer, Generic[P, R, JobId]):
         An option that is None keeps its current value. Options that are not listed below are the
         same as for `Queue.enqueue()`.
 
+        No tenant is inherited through `Queue.enqueue()` or SQL, in a thread without
+        `current_job()`, or in an `on_dead` hook, which can pass `tenant=dead.tenant`. A task that
+        inherits tenants can cancel its own tenant's jobs without naming the tenant.
+
+        A debounced job waits up to a second longer than `debounce_s`, and keeps the options of the
+        first call. `expires_s` requires a smaller `max_delay_s`, and an expired job delays the next
+        one until a sweep. A sync task that outlasts its time limit blocks the key, unless it runs
+        in a child process. The order does not cover jobs without `debounce_s`, jobs that the task
+        enqueues, or a handler that has lost its claim. A bulk enqueue cannot be debounced.
+
         Args:
             tx: The transaction to make the call in. The async methods need an async connection
                 or session, and the other methods need a sync one.
@@ -201,6 +211,10 @@ class Task(Producer, Generic[P, R, JobId]):
         The parent runs even if children died or were cancelled, and `current_job().children()`
         lists those. Without children, it runs at once. Call `Task.using()` before this method.
 
+        One call can add up to 2,000,000 jobs and 999 MB, including nested batches. Children keep
+        their options, but no job can have a `unique_key` or `debounce_s`. An expired child ends at
+        the next sweep of its queue. On PostgreSQL, the parent can start up to a second late.
+
         Args:
             children: Calls from `Task.prepare()` or `Batch.prepare()`, of any tasks.
 
@@ -231,6 +245,16 @@ class Task(Producer, Generic[P, R, JobId]):
         With `keep_result`, the result is restored from the return annotation, and
         `Status.raw_result` has its JSON. If the queue has no history, the state of a job that has
         succeeded or was cancelled is `unknown`.
+
+        If a stored result does not match the annotation, for example after a deploy, `result` is
+        None and `result_error` says why. A child's result also has a `result_error` if it was
+        purged or erased, or if history was turned off.
+
+        A task that acks its own job must pass `result` to `ack()`, and a task that calls
+        `continue_with()` must call `set_result()` first. A value that it returns afterwards is not
+        kept, and `result_error` is set. `child_results()` lists a child that acked without its
+        result with that error. A child that continued, or a Django task without `keep_result`, is
+        listed in this way only if its return annotation excludes None.
         """
         status = self._store().queue(self.queue).get_status(job_id, tx=self._options.get("tx"))
         return restored(status, self._definition.result)
@@ -257,6 +281,9 @@ class Task(Producer, Generic[P, R, JobId]):
         """Wait until a job's state is `succeeded`, `dead`, `cancelled` or `unknown`.
 
         A job whose enqueue has not been committed is `unknown`. `timeout_s=None` sets no limit.
+
+        The call polls every 20 to 500 ms, holds no connection while it sleeps, and works through
+        PgBouncer.
 
         Returns:
             The job's status, as from `Task.get_status()`.
@@ -299,7 +326,11 @@ class Task(Producer, Generic[P, R, JobId]):
         return await store.queue(self.queue).get_counts(tx=self._options.get("tx"))
 
     def get_history(self, job_id: int) -> list[Attempt]:
-        """Return the recorded attempts of a job in the task's queue or tenant, oldest first."""
+        """Return the recorded attempts of a job in the task's queue or tenant, oldest first.
+
+        Only the attempt that acked or cancelled the job has a `payload`. Read the payload of a live
+        or dead job with `Task.get_job()`.
+        """
         return self._store().queue(self.queue).get_history(job_id, tx=self._options.get("tx"))
 
     async def aget_history(self, job_id: int) -> list[Attempt]:
@@ -367,6 +398,11 @@ class Task(Producer, Generic[P, R, JobId]):
     def cancel_batch(self, job_id: int) -> int:
         """Cancel a parent in the task's queue or tenant, and its live children at any depth.
 
+        The call commits in steps of 1,000 jobs, so repeat it if it is interrupted. With a `tx`, all
+        steps run in that transaction, which should be at READ COMMITTED. Avoid `tx` for a large
+        running batch: the call and a worker's batched ack can wait for each other until the call
+        raises `Busy` after 30 seconds.
+
         Returns:
             The number of cancelled jobs, including parents. See also `Queue.cancel_batch()`.
         """
@@ -385,6 +421,11 @@ class Task(Producer, Generic[P, R, JobId]):
 
         This replaces the task's schedule with the same key, but keeps its pause. The jobs get the
         options from `Task.using()`, and `expires_s` counts from each scheduled time.
+
+        A new timing applies from now, so moving a daily run to a later hour can run it again that
+        day. The arguments are stored with each of about 40 planned runs, so prefer IDs. Middleware
+        runs only around the attempts. Workers never remove these schedules, but report those whose
+        task was deleted. If the queue is also unknown, only an app with a `name` reports them.
 
         Args:
             key: Identifies the schedule among those of this task, across all tenants.
@@ -445,6 +486,18 @@ class Task(Producer, Generic[P, R, JobId]):
         """Update the schedules from `Task.schedule()` to the task's queue, name and parameters.
 
         Each keeps its key, tenant, timing, options, next run and pause. The call can be repeated.
+
+        It also applies the task's `overlap`. Due runs get the new call, but enqueued jobs do not
+        change, and a schedule keeps a queue that it got from `Task.using()`. A rename resets the
+        record of last and skipped runs. If both names have a schedule with the same key, the new
+        one stays, and is paused if either was.
+
+        Each schedule changes in its own transaction, unless the task has a `tx`. In async code, use
+        `asyncio.to_thread()`. To roll back, make the opposite call from the old version.
+
+        A schedule from alkstore 0.18.0 or earlier does not record whether `Task.using()` chose its
+        queue. It is reported and moved only if no task declares that queue. To keep it there, call
+        `Task.schedule()` again.
 
         Args:
             old_name: Take over the schedules that the task had under this name.

@@ -78,6 +78,11 @@ def test_the_periodic_sweep_removes_expired_jobs(store: alkstore.Store, target: 
     clock, emails = Clock(target), store.queue("emails")
     job_id = emails.enqueue(None, expires_s=1)
     with loaded(PAGE, target) as page:
+
+        @page.app.task(name="sweep", schedule="@every 5m")
+        def sweep() -> None:
+            page.app.store.queue("emails").sweep_expired()
+
         page.app.worker(burst=True).run()
         clock.advance(300)
         assert emails.get_job(job_id).last_error is None

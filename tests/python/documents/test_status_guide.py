@@ -28,7 +28,7 @@ def test_an_export_resumes_from_its_checkpoint(target: str) -> None:
     assert numbers == [0, 1, 2, 2, 3, 4]
 
 
-def test_each_role_needs_only_the_grants_in_the_table(pg_url: str) -> None:
+def test_each_role_needs_only_its_own_grants(pg_url: str) -> None:
     for queue in ("sums", "exports"):
         with granted("grant_operator", pg_url) as url:
             assert main(["history", queue, "--keep", "1d", "--url", url]) == 0

@@ -62,7 +62,7 @@ def test_sql_creates_and_continues_a_batch(store: Store, engine: str, target: st
     if engine == "sqlite":
         assert reports.enqueue({"import": 8}) == 1
         assert store.queue("parts").enqueue_batch([3, 4]) == [2, 3]
-    create, proceed = (for_engine(engine, block) for block in blocks(PAGE, "sql")[:2])
+    create, proceed = (for_engine(engine, block) for block in blocks(PAGE, "sql")[-2:])
     run_sql(PAGE, target, create)
     assert store.queue("parts").claim_one("a test").id == 2
     assert run_sql("grant_producer grant_worker", target, proceed)[0] == "reports|1|waiting"

@@ -90,6 +90,22 @@ class Cron:
     and one that is skipped runs when the gap ends. An expression whose minute or hour starts with
     `*` follows the clock instead, so that it keeps its pace.
 
+    Names can be spelled out (`monday`), a range can end on Sunday (`sat-sun`), `?` in a day field
+    means `*`, and a space can follow a comma. Aliases such as `@monthly` are accepted, and so are
+    the extensions of cronsim: `L` for the last day, `mon#1` for the first Monday, and seconds as
+    the first of six fields. An expression that a user enters can therefore run every second.
+
+    Sunday is 0 or 7. Weekday numbers in an expression with `?` cause a warning, because Quartz
+    counts Sunday as 1. So does a step that exceeds its field, such as `*/90` as the minute.
+
+    The database stores the next 256 run times of a `Cron` or `Daily` task. The app's workers and
+    `alkstore run-schedules` add more, and `alkstore doctor` warns before they run out. Other
+    schedulers, such as pg_cron, add none. If one of those fires first after an outage that
+    outlasted the stored times, the stored runs and the later ones are made up separately.
+
+    The count of skipped runs is a lower bound if an outage missed over 1,000 runs, or about 100 of
+    a schedule that was added at run time.
+
     Raises:
         InvalidSpec: The expression or the time zone is invalid, or the expression never occurs.
         InvalidOption: `catch_up` is invalid.
