@@ -46,8 +46,13 @@ def read(name: str, *kinds: str) -> str:
     found = [kind for kind, _ in BLOCK.findall(text)]
     assert set(found) == set(kinds)
     assert text.count("```") == 2 * len(found)
-    rows = re.findall(rf"^\|.*\(\.\./{name}\.md.*", ROLES.read_text(), re.MULTILINE)
-    return text + " ".join(re.findall(r"`grant_\w+`", "".join(rows)))
+    return text + grants_for(f"../{name}.md")
+
+
+def grants_for(link: str) -> str:
+    """Return the grants in those table rows of operations/roles.md that contain a link."""
+    rows = re.findall(rf"^\|.*\({re.escape(link)}.*", ROLES.read_text(), re.MULTILINE)
+    return " ".join(re.findall(r"`grant_\w+`", "".join(rows)))
 
 
 @contextmanager

@@ -45,7 +45,8 @@ def test_no_example_has_the_placeholders_of_one_driver(guide):
 
 
 @pytest.mark.parametrize("guide", GUIDES, ids=lambda path: path.stem)
-def test_a_guide_with_python_examples_names_grants_only_in_their_section(guide):
+def test_a_guide_leaves_grants_to_the_page_on_roles(guide):
     text = guide.read_text()
-    if blocks(text, "python"):
-        assert not re.findall(r"`grant_\w+`", text.partition("\n## Grants on PostgreSQL\n")[0])
+    assert "## Grants" not in text
+    if guide.stem != "sql":  # its index of calls includes a grant function
+        assert not re.findall(r"`grant_\w+`", text)

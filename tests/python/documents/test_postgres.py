@@ -13,8 +13,13 @@ from psycopg import sql
 from alkstore.engines.installers import installer
 from tests.python.helpers.manual import ROOT, blocks
 
-PAGES = ("guides/installation.md", "operations/postgres.md", "operations/backups.md")
-ROLES = ("alkstore_owner", "website", "shop", "mailer", "cron", "monitor", "dba")
+PAGES = (
+    "guides/installation.md",
+    "operations/roles.md",
+    "operations/postgres.md",
+    "operations/backups.md",
+)
+ROLES = ("alkstore_owner", "shop_web", "shop_worker", "shop_monitor")
 INSTALL = "-- Run the installer here.\n"
 
 _numbers = itertools.count(1)
@@ -39,10 +44,13 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
                 text = block.replace("DATABASE app", f"DATABASE {database}")
                 text = re.sub(rf"\b({'|'.join(ROLES)})\b", rf"\1_{number}", text)
                 connection.execute(text.replace(INSTALL, installer("postgres")).encode())
-            for role, call in (("shop", "enqueue('q', '1')"), ("mailer", "claim('q', 'w')")):
+            for role, call in (
+                ("shop_web", "enqueue('q', '1')"),
+                ("shop_worker", "claim('q', 'w')"),
+            ):
                 connection.execute(f"SET ROLE {role}_{number}".encode())
                 assert connection.execute(f"SELECT alkstore.{call}".encode()).rowcount == 1
-            connection.execute(f"SET ROLE dba_{number}".encode())
+            connection.execute(f"SET ROLE shop_monitor_{number}".encode())
             stats = connection.execute("SELECT queue, processing FROM alkstore.queue_stats")
             assert stats.fetchall() == [("q", 1)]
             connection.execute("RESET ROLE")

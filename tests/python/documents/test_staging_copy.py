@@ -10,13 +10,14 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.documents.guides import granted
+from tests.python.documents.guides import granted, grants_for
 from tests.python.helpers.commands import objects
 from tests.python.helpers.manual import ROOT, blocks, run
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import Project
 
 PAGE = (ROOT / "docs/operations/backups.md").read_text()
+GRANTS = grants_for("backups.md#make-a-staging-copy")
 
 SHOP = """
 import os
@@ -80,7 +81,7 @@ def staging(request, store, clock, engine, target, tmp_path, monkeypatch):
         else:
             copy = request.getfixturevalue("empty_pg_url")
             run(f"pg_dump {shlex.quote(target)} | psql -X {shlex.quote(copy)}")
-        monkeypatch.setenv("STAGING_URL", stack.enter_context(granted(PAGE, copy)))
+        monkeypatch.setenv("STAGING_URL", stack.enter_context(granted(GRANTS, copy)))
         project = Project(tmp_path, copy, stack)
         project.write(source=SHOP)
         yield project

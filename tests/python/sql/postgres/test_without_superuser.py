@@ -21,11 +21,11 @@ from tests.python.helpers.every_call import make_every_call
 ROOT = Path(__file__).parents[4]
 PAGES = "".join(
     (ROOT / "docs" / name).read_text(encoding="utf-8")
-    for name in ("guides/installation.md", "operations/postgres.md")
+    for name in ("guides/installation.md", "operations/roles.md")
 )
 UNINSTALL = (ROOT / "sql/postgres/uninstall.sql").read_text(encoding="utf-8")
 INSTALL = "-- Run the installer here.\n"
-ROLES = ("shop", "mailer", "cron", "monitor", "dba", "alkstore_owner", "tenant", "admin")
+ROLES = ("shop_web", "shop_worker", "shop_monitor", "mailer", "alkstore_owner", "tenant", "admin")
 SUFFIX = f"_managed_{os.getpid()}"
 OWNERS = """
     SELECT DISTINCT proowner::regrole::text FROM pg_proc
@@ -77,16 +77,18 @@ def test_an_administrator_installs_grants_upgrades_and_uninstalls():
     earlier = releases.installer("0.4.1", "postgres")
     run("admin", documented("CREATE ROLE alkstore_owner").replace(INSTALL, earlier))
     use_every_feature(url("admin"))
-    grants = documented("CREATE ROLE website").replace("LOGIN", "LOGIN PASSWORD 'secret'")
-    run("admin", re.sub(".*website.*", "", grants))  # 0.4.1 has no grant_application
-    assert run("shop", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
+    grants = documented("CREATE ROLE shop_web").replace("LOGIN", "LOGIN PASSWORD 'secret'")
+    run("admin", re.sub(".*grant_application.*", "", grants))  # 0.4.1 has no grant_application
+    run("admin", renamed("CREATE ROLE mailer LOGIN PASSWORD 'secret'"))
+    run("admin", renamed("SELECT alkstore.grant_worker('mailer')"))
+    assert run("shop_web", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
 
     alkstore.install(url("admin"))
     with alkstore.open(url("mailer")) as store:
         assert store.queue("q").claim_one("w").ack()
-    assert run("monitor", "SELECT alkstore.version()") == [(SCHEMA_VERSION,)]
-    run("admin", renamed("SELECT alkstore.grant_viewer('cron')"))
-    assert run("cron", f"SELECT count(*) FROM alkstore.jobs WHERE {OWN}") == [(0,)]
+    assert run("shop_monitor", "SELECT alkstore.version()") == [(SCHEMA_VERSION,)]
+    run("admin", renamed("SELECT alkstore.grant_viewer('mailer')"))
+    assert run("mailer", f"SELECT count(*) FROM alkstore.jobs WHERE {OWN}") == [(0,)]
     doctor = [sys.executable, "-m", "alkstore", "doctor", "--url", url("admin")]
     assert "short sight" in subprocess.run(doctor, capture_output=True, text=True).stdout
     assert_works_and_uninstalls("admin", "alkstore_owner")
@@ -106,7 +108,7 @@ def test_an_administrator_installs_from_another_session():
 def test_a_role_that_only_owns_the_schema_can_install_and_upgrade(earlier):
     setup = """
         CREATE ROLE tenant LOGIN PASSWORD 'secret';
-        CREATE ROLE shop LOGIN PASSWORD 'secret';
+        CREATE ROLE shop_web LOGIN PASSWORD 'secret';
         GRANT tenant TO CURRENT_USER;
         REVOKE TEMPORARY ON DATABASE app FROM PUBLIC;
         CREATE SCHEMA alkstore AUTHORIZATION tenant"""
@@ -115,8 +117,8 @@ def test_a_role_that_only_owns_the_schema_can_install_and_upgrade(earlier):
         run("tenant", releases.installer(earlier, "postgres"))
         use_every_feature(url("tenant"))
     run("tenant", installer("postgres"))
-    run("tenant", renamed("SELECT alkstore.grant_producer('shop')"))
-    assert run("shop", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
+    run("tenant", renamed("SELECT alkstore.grant_producer('shop_web')"))
+    assert run("shop_web", "SELECT alkstore.enqueue('q', '1')") == [(1,)]
     assert_works_and_uninstalls("tenant", "tenant")
 
 
@@ -124,10 +126,10 @@ def test_an_administrator_restores_a_dump_without_owners_and_privileges(pg_url):
     dump = subprocess.check_output(["pg_dump", "--no-owner", "--no-privileges", pg_url])
     restore = ["psql", "-Xq", "-v", "ON_ERROR_STOP=1", url("admin")]
     subprocess.run(restore, input=dump, check=True, stdout=subprocess.DEVNULL)
-    run("admin", renamed("CREATE ROLE monitor LOGIN PASSWORD 'secret'"))
-    run("admin", renamed("SELECT alkstore.grant_viewer('monitor')"))
+    run("admin", renamed("CREATE ROLE shop_monitor LOGIN PASSWORD 'secret'"))
+    run("admin", renamed("SELECT alkstore.grant_viewer('shop_monitor')"))
     with pytest.raises(psycopg.errors.InsufficientPrivilege):
-        run("monitor", "SELECT alkstore.cancel('q', 1)")
+        run("shop_monitor", "SELECT alkstore.cancel('q', 1)")
     assert_works_and_uninstalls("admin", "admin")
 
 
