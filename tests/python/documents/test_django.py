@@ -53,10 +53,19 @@ call_command("alkstore_worker", "--burst")
 print(language.get_result(result.id).return_value)
 ```
 """
+LISTS = """
+```python
+result = add.using(delay_s=60, tenant="acme").enqueue(1, 2)
+from alkstore.django import store
+queue = store.queue(add.queue_name)
+assert [job.id for job in queue.tenant("acme").live_jobs()] == [int(result.id)]
+assert queue.workers() == []
+```
+"""
 
 
 def test_the_examples_of_results_and_middleware_run(tmp_path: Path) -> None:
     pages = read("guides/django-results", "python") + read("guides/django-middleware", "python")
-    django_project(pages + LANGUAGE, tmp_path)
+    django_project(pages + LISTS + LANGUAGE, tmp_path)
     commands = "python manage.py migrate; python manage.py shell -c 'import session'"
     assert "['de', False]" in run_with_log(f"unset PGDATABASE; {commands}", tmp_path)

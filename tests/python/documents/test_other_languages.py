@@ -1,4 +1,4 @@
-"""The SQL in docs/guides/other-languages.md. tests/python/clients runs the rest of its code."""
+"""The SQL for a worker in another language, from docs/reference/worker-protocol.md."""
 
 from __future__ import annotations
 
@@ -14,10 +14,11 @@ import pytest
 
 from alkstore import Store
 from tests.harness.contract import clauses
-from tests.python.helpers.languages import GUIDE
+from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
 
-POSTGRES, SQLITE, RECOVERY = blocks(GUIDE, "sql")
+PAGE = read("reference/worker-protocol", "sql")
+POSTGRES, SQLITE, RECOVERY, _ = blocks(PAGE, "sql")  # test_sql_guide.py runs the last one
 POSTGRES_RECOVERY, SQLITE_RECOVERY = RECOVERY.split("\n", 1)
 
 Run = Callable[[str], list[Any]]
@@ -89,5 +90,5 @@ def test_a_request_that_arrives_after_the_recovery_gets_no_jobs(run: Run, engine
 def test_the_table_has_every_result_and_reason_of_the_contract() -> None:
     tables = clauses()["settle-batch"].text + clauses()["claim-capacity"].text
     values = re.findall(r"^\| (?!`stopped_by`)(`\w+`|NULL) \|", tables, re.MULTILINE)
-    [table] = [block for block in GUIDE.split("\n\n") if "| `accepted` |" in block]
+    [table] = [block for block in PAGE.split("\n\n") if "| `accepted` |" in block]
     assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", table, re.MULTILINE) == values

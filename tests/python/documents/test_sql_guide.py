@@ -16,6 +16,7 @@ RECIPES = {
     for section in PAGE.split("\n## ")
     if (found := blocks(section, "sql"))
 }
+RECIPES["Prefetch"] = blocks(read("reference/worker-protocol", "sql"), "sql")[-1:]
 # These have their own tests, the first two in test_sweep_all.py and test_postgrest.py.
 del RECIPES["Sweep everything"], RECIPES["Enqueue through PostgREST"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
