@@ -7,6 +7,7 @@ They show a sample shop with several problems. Requires Chromium and the Inter f
 
 from __future__ import annotations
 
+import json
 import tempfile
 from pathlib import Path
 
@@ -19,12 +20,22 @@ from tests.python.helpers.sample_data import create_sample_data, task
 ROOT = Path(__file__).resolve().parents[2]
 
 
+def report_run_time(store: alkstore.Store, ms: int) -> None:
+    tasks = json.dumps([{"task": "shop.resize", "done": 3000, "took": {ms: 3000}}])
+    with store.transaction() as tx:
+        sql = "INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('thumbnails', ?)"
+        tx.connection.execute(sql, [tasks])
+
+
 def capture_overview_and_jobs() -> None:
     with tempfile.TemporaryDirectory() as folder:
         target = str(Path(folder, "shop.db"))
         with alkstore.open(target) as store:
             clock = Clock(target)
+            report_run_time(store, 80)
+            clock.advance(2 * 86400)
             create_sample_data(store, clock)
+            report_run_time(store, 320)
             webhooks = store.queue("webhooks")
             webhooks.set_limit(per_tenant=True, concurrency=3, rate=10)
             for tenant, jobs in {"acme": 240, "globex": 12, "initech": 3}.items():

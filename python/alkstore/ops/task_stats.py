@@ -6,7 +6,7 @@ from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 
 from .formatting import format_duration
-from .views import Row, Views
+from .views import Row, StepTimeout, Views
 
 SPANS = ("hour", "day", "week")
 
@@ -22,6 +22,9 @@ _MIN_BASELINE_RUNS = 3
 _RELIABLE_RUNS = {"p50": 20, "p95": 100}
 # The last hour shows a recent change, and the day's p95 one that lasted for only a few hours.
 _COMPARISONS = (("hour", "p50"), ("day", "p50"), ("day", "p95"))
+# The median of a task with both fast and slow runs can jump between them while its mean stays.
+_MIN_MEAN_FACTOR = 1.5
+_TIMEOUT_S = 2.0
 
 # The orders of a list of tasks. The largest value comes first, and ties are sorted by name.
 ORDERS: dict[str, Callable[[Row], tuple[float, ...]]] = {
@@ -105,6 +108,45 @@ def find_slowdown(spans: Mapping[str, Row]) -> Row | None:
                 "to_ms": recent_ms,
             }
     return None
+
+
+def read_clear_slowdowns(views: Views) -> list[Row] | None:
+    """Return the tasks that are clearly slower now, worst first, or None after a timeout.
+
+    The overview reports these as a problem, so they need more evidence than `find_slowdown`.
+    """
+    if not views.can_read("task_stats"):
+        return []
+    columns = ("runs", "took_avg_ms", "took_p50_ms")
+    # "(other)" and "(unknown)" are changing mixtures of tasks.
+    sql = f"""
+        SELECT queue, task, span, {", ".join(columns)} FROM alkstore.task_stats
+        WHERE span <> 'week' AND runs >= {_RELIABLE_RUNS["p50"]}
+          AND task NOT IN ('(other)', '(unknown)')"""
+    tasks = defaultdict[tuple[str, str], dict[str, Row]](dict)
+    try:
+        with views.search_step(_TIMEOUT_S):
+            for queue, task, span, *numbers in views.rows(sql, ()):
+                # The p95 is left out, because a few slow runs are enough to raise it.
+                row = dict(zip(columns, numbers, strict=True), took_p95_ms=None)
+                tasks[queue, task][span] = row
+    except StepTimeout:
+        return None
+    found: list[Row] = [
+        {"queue": queue, "task": task, "runs": spans[slower["span"]]["runs"], "slower": slower}
+        for (queue, task), spans in tasks.items()
+        if (slower := _find_clear_slowdown(spans))
+    ]
+    return sort_tasks(found, "slower")
+
+
+def _find_clear_slowdown(spans: Mapping[str, Row]) -> Row | None:
+    # A task that is back to normal in the last hour has recovered, however slow its day was.
+    latest = "hour" if "hour" in spans else "day"
+    if (slower := find_slowdown(spans)) is None or slower["span"] != latest:
+        return None
+    usual_ms = (spans.get("baseline") or spans["day"])["took_avg_ms"]
+    return slower if spans[latest]["took_avg_ms"] >= _MIN_MEAN_FACTOR * usual_ms else None
 
 
 def describe_slowdown(slower: Row) -> str:

@@ -82,7 +82,7 @@ def _cancel_batch(store: Store, queue: str, job_id: int) -> int:
     except (Busy, Unavailable) as error:
         # The batch may have been marked even if no job was counted.
         raise AlkstoreError(
-            f"Cancelling the batch of job {job_id} stopped after at least {cancelled} jobs: "
+            f"Cancelling the batch of job {job_id} stopped after at least {cancelled:,} jobs: "
             f"{error}. Repeat it to continue."
         ) from error
     return cancelled
@@ -98,7 +98,7 @@ def total_affected(action: str, batches: Iterator[int]) -> int:
         if not affected:
             raise
         raise AlkstoreError(
-            f"The action '{action}' stopped after at least {affected} jobs: {error}. "
+            f"The action '{action}' stopped after at least {affected:,} jobs: {error}. "
             "Repeat it to continue."
         ) from error
     return affected

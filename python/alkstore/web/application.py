@@ -17,6 +17,7 @@ from starlette.routing import Mount, Route
 from starlette.staticfiles import StaticFiles
 
 from ..errors import AlkstoreError, InvalidName, InvalidOption
+from ..ops.findings import shell_quote
 from ..target import Target, display_name, is_postgres
 from .actions import ACTIONS, confirm_page, perform_action, perform_confirmed, read_form
 from .batch_pages import batches_page
@@ -54,6 +55,8 @@ def app(
         database_name=display_name(target),
         write=write,
         payloads=payloads,
+        # The commands in findings leave out the URL, because it may contain a password.
+        command_options=[] if schema == "alkstore" else ["--schema", shell_quote(schema)],
         max_jobs=MAX_JOBS,
         links={} if links is None else links,
     )

@@ -57,11 +57,8 @@ class Chart:
 
     @cached_property
     def value_ticks(self) -> dict[int, str]:
-        peak = max([1, *self.heights.values()])
-        steps = _round_durations() if self.is_duration else _round_numbers()
-        step = next(step for step in steps if step * _MAX_INTERVALS >= peak)
-        label = format_ms if self.is_duration else _short_number
-        return {value: label(value) if value else "0" for value in range(0, peak + step, step)}
+        peak = max(self.heights.values(), default=0)
+        return axis_ticks(peak, is_duration=self.is_duration)
 
     @property
     def time_ticks(self) -> dict[int, str]:
@@ -85,6 +82,17 @@ class Chart:
         if self.is_duration:
             return format_ms(value)
         return f"{'at least ' if n in self.capped else ''}{value:,}"
+
+
+def axis_ticks(peak: int, *, is_duration: bool = False) -> dict[int, str]:
+    """Return round values from zero to at least `peak`, with their labels."""
+    peak = max(peak, 1)
+    steps = _round_durations() if is_duration else _round_numbers()
+    step = next(step for step in steps if step * _MAX_INTERVALS >= peak)
+    return {
+        value: format_ms(value) if is_duration and value else f"{value:,}"
+        for value in range(0, peak + step, step)
+    }
 
 
 def runs_chart(periods: range, done: Sequence[int], failed: Sequence[int]) -> Chart:
@@ -127,10 +135,3 @@ def _round_durations() -> Iterator[int]:
     yield from (1, 2, 5, 10, 20, 50, 100, 200, 500)
     yield from (1000 * seconds for seconds in _ROUND_SECONDS)
     yield from (1000 * _DAY_S * days for days in _round_numbers())
-
-
-def _short_number(value: int) -> str:
-    for size, suffix in ((10**9, "B"), (10**6, "M"), (1000, "k")):
-        if value >= size:
-            return f"{value / size:g}{suffix}"
-    return str(value)

@@ -30,7 +30,7 @@ from ..ops.job_samples import Count, count_jobs, suggest_names
 from ..ops.job_search import JobPage, find_jobs
 from ..ops.job_status import find_status
 from ..ops.schedules import STATES, ScheduleFilter, describe_schedules
-from ..ops.task_stats import SPANS
+from ..ops.task_stats import SPANS, read_clear_slowdowns
 from ..ops.timestamps import past_time, to_unix
 from ..ops.views import COUNTS, EMPTY_STATS, Row, StepTimeout, Views, base_queue, is_in_queue
 from ..target import Target
@@ -42,6 +42,8 @@ T = TypeVar("T")
 _MAX_ENTRIES = 100
 # Every running search occupies a connection and one of the server's 40 threads.
 _MAX_SEARCHES = 4
+# Comparing run times reads a week of statistics, which change slowly and which no action affects.
+_SLOWDOWNS_TTL_S = 60.0
 
 Context: TypeAlias = dict[str, Any]  # the variables of a template
 
@@ -90,6 +92,7 @@ class CachedViews:
         self._pages = lru_cache(_MAX_ENTRIES)(partial(_new_entry, self._read_in_snapshot))
         self._job_lists = lru_cache(_MAX_ENTRIES)(partial(_new_entry, self._read))
         self._searches = BoundedSemaphore(_MAX_SEARCHES)
+        self.slowdowns = QueryCache(partial(self._read, read_clear_slowdowns), _SLOWDOWNS_TTL_S)
 
     def __call__(self, query: Callable[[Views, *Args], T], *args: *Args) -> T:
         """Return `query(views, *args)` from one snapshot, or a recent result from the cache."""
@@ -189,6 +192,7 @@ def _queues_page(cache: CachedViews, params: QueryParams) -> Context:
         # The less common conditions get a column only while some job is in them.
         "counts": [c for c in COUNTS if sums[c] or c in ("ready", "processing", "dead")],
         "findings": _group_findings(overview.findings),
+        "read_slowdowns": cache.slowdowns,  # not called if payloads, and so task names, are hidden
     }
 
 

@@ -15,6 +15,7 @@ from markupsafe import Markup, escape
 from ..calls.arguments import queue_argument
 from ..calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ..engines.installers import SCHEMA_VERSION
+from ..ops.findings import commands, title
 from ..ops.formatting import (
     decode_escapes,
     format_duration,
@@ -26,6 +27,7 @@ from ..ops.formatting import (
 from ..ops.schedules import local_time
 from ..ops.task_stats import describe_slowdown, format_ms, format_rate, task_label
 from ..ops.views import Row, describe_limit
+from .charts import axis_ticks
 from .pages import quantile_range
 
 # Renders a page, given its template's name, the template context and the URL's query parameters.
@@ -37,6 +39,13 @@ _TOKENS = re.compile(r'"(?:[^"\\]|\\.)*"?|[][{},:]|[^][{},:"\s]+')
 # The start of a frame in a Python traceback. Those in an exception group follow a bar.
 _FRAME = re.compile(r'([ |]*)File "(.*)", line \d')
 _LIBRARY = re.compile(r"^<|/(?:site|dist)-packages/|/lib(?:64)?/python3|/Lib/|/python/alkstore/")
+# In a finding's detail, the next words distinguish a count from an ID. Errors and tenant names
+# come last.
+_COUNT = re.compile(
+    r"(?<!\S)[0-9]+(?= (?:(?:dead |live |expired )?(?:jobs|rows)|children|unread|runs|times"
+    r"|more|at once|per|seconds|of the [0-9]+|with (?:the|an) error)\b)"
+)
+_USER_TEXT = re.compile(r"(?<=error): |(?<=error like): |(?<= job): |(?<= jobs): | \(tenant ")
 
 
 def create_renderer(**settings: Any) -> Renderer:
@@ -53,6 +62,9 @@ def create_renderer(**settings: Any) -> Renderer:
         "ago": _ago,
         "indented": indented,
         "decode_escapes": decode_escapes,
+        "factor": _factor,
+        "finding_title": title,
+        "group_digits": _group_digits,
         "field_value": _field_value,
         "local_time": local_time,
         "ms": format_ms,
@@ -67,8 +79,11 @@ def create_renderer(**settings: Any) -> Renderer:
     }
     environment.globals |= {
         **settings,
+        "axis_ticks": axis_ticks,
         "bar_path": _bar_path,
-        "describe_limit": describe_limit,
+        "finding_commands": commands,
+        "describe_finding": describe_finding,
+        "describe_limit": lambda limit: _group_digits(describe_limit(limit)),
         "describe_slowdown": describe_slowdown,
         "queue_argument": queue_argument,
         "run_time": _run_time,
@@ -112,7 +127,7 @@ def _escape_invisible(value: Any) -> Any:
 def _verbatim(remedy: str) -> Markup:
     """HTML-escape a remedy, but otherwise keep it exact so that it can be pasted.
 
-    The doctor view has already escaped any invisible characters.
+    Any invisible characters in it are already escaped.
     """
     return escape(remedy.encode("utf-8", "backslashreplace").decode())
 
@@ -177,15 +192,35 @@ def _number(count: int | None) -> str:
     return f"{count:,}" if count else ""
 
 
+def _group_digits(text: str) -> str:
+    """Add thousands separators to a text in which every number is a count."""
+    return re.sub(r"\b[0-9]{4,19}\b", lambda digits: f"{int(digits[0]):,}", text)
+
+
+def describe_finding(finding: Row) -> str:
+    """Return a finding's detail with thousands separators in its counts."""
+    detail: str = finding["detail"]
+    if finding["finding"] == "failing schedule":  # it quotes an error, and has no counts
+        return detail
+    own = _USER_TEXT.split(detail, maxsplit=1)[0]
+    return _COUNT.sub(lambda count: _group_digits(count[0]), own) + detail[len(own) :]
+
+
+def _factor(factor: float) -> str:
+    return f"{factor:,.1f}".removesuffix(".0") + "\N{MULTIPLICATION SIGN}"
+
+
 def _run_time(histogram: Sequence[int], fraction: float) -> str:
     """Format a percentile as a range, because the histogram is no more precise than that."""
     bounds = quantile_range(histogram, fraction)
     if bounds is None:
         return ""
     lower, upper = bounds
-    unit, size = ("min", 60_000) if lower > 60_000 else ("s", 1000) if upper > 1000 else ("ms", 1)
-    start, end = (f"{ms / size:.{int(0 < ms < size)}f}" for ms in (lower, upper))
-    return f"{start}\N{EN DASH}{end} {unit}"
+    if not lower:
+        return format_ms(0)
+    unit, size = ("m", 60_000) if lower > 60_000 else ("s", 1000) if upper > 1000 else ("ms", 1)
+    start, end = (f"{ms / size:,.{int(ms < size)}f}" for ms in (lower, upper))
+    return f"{start}\N{EN DASH}{end}{unit}"
 
 
 def _bar_path(counts: Sequence[int], peak: int, below: Sequence[int] = ()) -> str:

@@ -2,15 +2,23 @@
 
 import json
 
+import psycopg
 import pytest
 
 from alkstore import web
+from alkstore.ops import cache, task_stats
 from alkstore.ops.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
-from tests.python.helpers.dashboard import seen
+from tests.python.helpers.dashboard import get, on_sqlite, post, seen
 from tests.python.helpers.html import Page, client
+
+
+@pytest.fixture(autouse=True)
+def unlimited_comparison(monkeypatch):
+    """On a busy machine, a timeout would leave slower tasks out of the overview."""
+    monkeypatch.setattr(task_stats, "_TIMEOUT_S", None)
 
 
 @pytest.fixture
@@ -59,6 +67,9 @@ def test_the_command_lists_a_slower_task_first(command):
 def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     if engine == "postgres":
         target = request.getfixturevalue("roles").create("viewer")
+    page = seen(target, "/")
+    assert "resize in q is 4\N{MULTIPLICATION SIGN} slower. Its p50 run time was 320ms" in page.text
+    assert "resize" not in seen(target, "/", payloads=False).text
     page = seen(target, "/tasks")
     assert "resize is 4\N{MULTIPLICATION SIGN} slower." in page.text
     assert page.rows[2] == ["email", "q", "", "100", "10%", "8ms", "8ms", "8ms", "-"]
@@ -72,6 +83,55 @@ def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     text = seen(target, "/queue?queue=q&span=hour").text
     assert "2001-09-13 01:45 Most ready jobs: 7" in text
     assert "Waiting time p95 peak 16ms, latest 16ms" in text
+
+
+def test_the_overview_names_only_clear_slowdowns(target, report, clock):
+    histograms = {  # two days ago, three hours ago, and now
+        "few runs": ({80: 500}, {}, {900: 19}),
+        "few earlier runs": ({80: 19}, {}, {900: 500}),
+        "outliers": ({80: 500}, {}, {80: 94, 9000: 6}),
+        "two speeds": ({8: 51, 900: 49}, {}, {8: 49, 900: 51}),
+        "recovered": ({80: 500}, {900: 500}, {80: 20}),
+        "(other)": ({80: 500}, {}, {900: 500}),
+        "doubled": ({80: 20}, {}, {160: 20}),
+        "new": ({}, {80: 500}, {320: 20}),
+        "daily": ({80: 20}, {640: 20}, {}),
+        "worst": ({1: 20}, {}, {2048: 20}),
+    }
+    for n, seconds in enumerate((0, 2 * 86400, 3 * 3600)):
+        clock.advance(seconds)
+        for task, took in histograms.items():
+            report({"task": task, "done": sum(took[n].values()), "took": took[n]})
+    page = seen(target, "/")
+    assert [link for link in page.links if link.startswith("task?")] == [
+        f"task?queue=q&task={task}&span=week" for task in ("worst", "daily", "new")
+    ]
+    assert "worst in q is 2,048" in page.text
+    assert "lists 1 more." in page.text
+    assert "No problems" not in page.text
+
+
+@on_sqlite
+@pytest.mark.usefixtures("slowed")
+def test_a_comparison_that_timed_out_is_repeated_after_a_minute(target, monkeypatch):
+    app = client(web.app(target, write=True))
+    for now, limit_s, text in ((1, -1, "timed out"), (60, None, "timed out"), (61, None, "resize")):
+        monkeypatch.setattr(cache, "monotonic", lambda now=now: now)
+        monkeypatch.setattr(task_stats, "_TIMEOUT_S", limit_s)
+        page = get(app, "")
+        assert (text in page.text, "queue?queue=q" in page.links) == (True, True)
+        assert post(app, "sweep?queue=q").status_code == 303
+
+
+@pytest.mark.parametrize("engine", ["postgres"], indirect=True)
+@pytest.mark.usefixtures("slowed")
+def test_the_overview_needs_no_grant_on_task_statistics(store, roles):
+    url = roles.create("viewer")
+    with psycopg.connect(url) as viewer, store.transaction() as tx:
+        [(role,)] = viewer.execute("SELECT quote_ident(current_user)")
+        tx.connection.execute(f"REVOKE SELECT ON alkstore.task_stats FROM {role}")
+    page = seen(url, "/")
+    assert ("slower" in page.text, "queue?queue=q" in page.links) == (False, True)
 
 
 def test_every_task_name_has_a_page(target, report, command):
@@ -120,7 +180,7 @@ def test_a_slowdown_must_stand_out_from_noise(spans, factor):
 def test_axes_have_round_values_that_cover_the_peak():
     periods = range(0, 900, 300)
     chart = backlog_chart(periods, [250_000, None, 0], {0})
-    assert [*chart.value_ticks.values()] == ["0", "100k", "200k", "300k"]
+    assert [*chart.value_ticks.values()] == ["0", "100,000", "200,000", "300,000"]
     assert chart.summary == "Peak at least 250,000, latest 0"
     chart = duration_chart("Wait", periods, [{0: 1}, {}, {8: 18, 150_000: 1, 900_000: 1}])
     assert [*chart.value_ticks.values()] == ["0", "1m", "2m", "3m"]

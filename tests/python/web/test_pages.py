@@ -60,18 +60,18 @@ def test_the_pages_show_an_hour_of_sample_activity(
     create_sample_data(store, clock)
     page = seen(target, "/")
     assert "Jobs/min 205 Busy handlers 5 /16 Longest wait 12m 30s Dead jobs 48 " in page.text
-    assert " 1 hour ago Peak: 798 attempts/min 02:47:10 UTC " in page.text
+    assert " 0 200 400 600 800 1 hour ago Peak: 798 attempts/min 02:47:10 UTC " in page.text
     # fmt: off
     assert page.rows == [
         ["Queue", "Last hour", "Jobs/min", "p50 run time (estimate)", "p95 run time (estimate)",
          "Workers", "Ready", "Longest wait", "Delayed", "Running", "Lapsed", "Dead"],
         ["crm outbox", "", "", "", "", "", "1", "", "", "", "", ""],
-        ["emails", "", "100", "64\u2013128 ms", "128\u2013256 ms", "2", "", "", "", "", "", "1"],
+        ["emails", "", "100", "64\u2013128ms", "128\u2013256ms", "2", "", "", "", "", "", "1"],
         ["imports", "", "", "", "", "2", "", "", "", "", "1", ""],
-        ["invoices", "", "9", "0.5\u20131 s", "1\u20132 s", "2", "", "", "40", "", "", ""],
+        ["invoices", "", "9", "0.5\u20131s", "1\u20132s", "2", "", "", "40", "", "", ""],
         ["reports", "", "", "", "", "", "12", "12m 30s", "", "", "", ""],
-        ["thumbnails", "", "57", "256\u2013512 ms", "0.5\u20131 s", "2", "4", "", "", "5", "", ""],
-        ["webhooks", "", "39", "128\u2013256 ms", "256\u2013512 ms", "2", "", "", "", "", "", "47"],
+        ["thumbnails", "", "57", "256\u2013512ms", "0.5\u20131s", "2", "4", "", "", "5", "", ""],
+        ["webhooks", "", "39", "128\u2013256ms", "256\u2013512ms", "2", "", "", "", "", "", "47"],
     ]
     # fmt: on
     assert seen(target, "/workers").rows == [
@@ -107,11 +107,12 @@ def test_the_pages_show_an_hour_of_sample_activity(
 def test_findings_are_shown_with_their_remedies(target: str) -> None:
     page = seen(target, "/", write=True)
     assert page.text.startswith("2 problems · ")
-    assert " no worker q for 2m: 3 List the ready jobs start one " in page.text
-    assert " unswept q o outbox q 2 past sweep q" in page.text
+    assert " No worker q for 2m: 3 List the ready jobs start one " in page.text
+    title, sweep = "Expired jobs not cleaned up", "Run this now, and then regularly: alkstore sweep"
+    assert f" {title} q o outbox q 2 past {sweep} q " in page.text
     assert page.forms == ["sweep?queue=q", "sweep?queue=__alkstore_outbox_o"]
     own = seen(target, "/queue?queue=__alkstore_outbox_o")
-    assert " unswept o outbox 1 past List the expired jobs sweep o Trends" in own.text
+    assert f" {title} o outbox 1 past List the expired jobs {sweep} o --outbox Trends" in own.text
 
 
 def test_the_jobs_of_a_queue(target: str, store: alkstore.Store, clock: Clock) -> None:

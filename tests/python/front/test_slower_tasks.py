@@ -1,0 +1,21 @@
+"""The dashboard's overview compares run times through a router."""
+
+import json
+
+from alkstore.ops import task_stats
+from tests.harness.front import rows, shards_of
+from tests.python.helpers.clock import Clock
+from tests.python.helpers.dashboard import seen
+
+
+def test_the_overview_names_the_slower_tasks_of_every_shard(pg_url, monkeypatch):
+    monkeypatch.setattr(task_stats, "_TIMEOUT_S", 60)
+    for queue, shard in zip("ca", shards_of(pg_url), strict=True):
+        clock = Clock(shard)
+        for ms in (80, 320):
+            clock.advance(2 * 86400)
+            tasks = json.dumps([{"task": "resize", "done": 30, "took": {ms: 30}}])
+            rows(shard, f"SELECT alkstore.check_in_tasks('{queue}', '{tasks}'::text)")
+    text = seen(pg_url, "/").text
+    assert "resize in a is 4" in text
+    assert "resize in c is 4" in text
