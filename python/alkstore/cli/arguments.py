@@ -83,13 +83,12 @@ def add_command(
         )
     command = commands.add_parser(
         name,
-        help=summary,
         description="\n\n".join(fill(text, 79, break_on_hyphens=False) for text in paragraphs),
         epilog="\n  ".join(["examples:", *examples]),
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
     )
-    command.set_defaults(run=run, grant=grant)
+    command.set_defaults(run=run, grant=grant, summary=summary)
     return command
 
 

@@ -7,15 +7,16 @@ import os
 import re
 import signal
 import sys
-from collections.abc import Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib import import_module
+from textwrap import fill
 from typing import Any, NoReturn
 
 from .. import __version__
 from ..errors import AlkstoreError
 from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
-from .commands import MODULES
+from .commands import GROUPS, MODULES
 from .errors import UsageError, exit_status, expected_errors, format_error
 from .output import escape_unencodable
 from .payloads import QUOTING_HINT
@@ -114,7 +115,7 @@ def _modules_for(arguments: Sequence[str]) -> Iterable[str]:
 def _parser_of(modules: Iterable[str]) -> argparse.ArgumentParser:
     parser = _Parser(
         prog="alkstore",
-        description="Manage alkstore, a durable job queue in PostgreSQL or SQLite.",
+        usage="%(prog)s [-h] [--version] [--url TARGET] [--schema SCHEMA] COMMAND ...",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
@@ -122,12 +123,27 @@ def _parser_of(modules: Iterable[str]) -> argparse.ArgumentParser:
     parser.add_argument("--version", action="version", version=f"alkstore {__version__}")
     add_url(parser)
     parser.set_defaults(url=None, schema=DEFAULT_SCHEMA)
-    commands = parser.add_subparsers(required=True, metavar="COMMAND")
+    # argparse cannot group commands, so the description lists them.
+    commands = parser.add_subparsers(
+        prog=parser.prog, required=True, metavar="COMMAND", help=argparse.SUPPRESS
+    )
     for module in modules:
         import_module(f".commands.{module}", __package__).register(commands)
     for command in commands.choices.values():
         explain_formats(command)
+    parser.description = "\n".join(_description_lines(commands.choices))
     return parser
+
+
+def _description_lines(commands: Mapping[str, argparse.ArgumentParser]) -> Iterator[str]:
+    yield "Manage alkstore, a durable job queue in PostgreSQL or SQLite."
+    width = max(map(len, commands), default=0)
+    for group, names in GROUPS.items():
+        yield f"\n{group}:"
+        for name in names:
+            if name in commands:
+                line = f"  {name:<{width}}  {commands[name].get_default('summary')}"
+                yield fill(line, 80, subsequent_indent=" " * (width + 4))
 
 
 class _Parser(argparse.ArgumentParser):

@@ -2,6 +2,13 @@
 
 from __future__ import annotations
 
+import re
+import shlex
+from collections.abc import Sequence
+
+from ..calls.arguments import queue_argument
+from .views import Row
+
 TITLES = {
     "bloated index": "Bloated index",
     "bloated table": "Bloated table",
@@ -49,7 +56,123 @@ TITLES = {
     "wrong clock": "Test clock installed",
 }
 
+_LIMIT = re.compile(
+    r"its (?P<shared>shared )?limit of (?:(?P<concurrency>\d+) at once)?(?: and )?"
+    r"(?:(?P<rate>\d+) per (?P<per>\w+))?"
+)
+_PERIODS = {"second": "1s", "minute": "1m", "hour": "1h", "day": "1d"}
+
 
 def title(finding: str) -> str:
     """Return the title for a finding's name. A newer schema's finding is titled by its name."""
     return TITLES.get(finding, finding[:1].upper() + finding[1:])
+
+
+def commands(finding: Row, database: Sequence[str] = ()) -> list[tuple[str, str]]:
+    """Return the purpose and the text of each shell command that replaces a finding's remedy.
+
+    The list is empty if the remedy needs SQL, or if another schema version words it differently.
+
+    database: the options that select the database, already quoted.
+    """
+    subject, detail, remedy = finding["subject"], finding["detail"], finding["remedy"]
+
+    def command(name: str, *arguments: str, options: Sequence[str] = ()) -> str:
+        quoted, options = [*map(shell_quote, arguments)], [*options, *database]
+        if any(argument.startswith("-") for argument in arguments):
+            return " ".join(["alkstore", name, *options, "--", *quoted])
+        return " ".join(["alkstore", name, *quoted, *options])
+
+    def on_queue(name: str, *options: str, queue: str = subject, ids: Sequence[str] = ()) -> str:
+        [(kind, queue)] = queue_argument(queue).items()
+        return command(name, queue, *ids, options=["--outbox"] * (kind == "outbox") + [*options])
+
+    # A detail names its job before any text that users choose.
+    job = re.search(r"\bjob (\d+)", detail)
+    match finding["finding"]:
+        case "dead letters":
+            return [
+                ("To see the errors", on_queue("dead", "--by-error")),
+                ("To retry the jobs", on_queue("revive", "--all")),
+                ("To delete the jobs", on_queue("discard", "--all")),
+            ]
+        case "silent worker":
+            return [("If the worker is dead, restart its jobs", command("end-claims", subject))]
+        case "no worker" | "lost workers" if start := re.match(
+            r"-- start a worker[^:]*:  alkstore (worker |work --tenants |work )", remedy
+        ):
+            if start[1] == "worker ":
+                return [
+                    ("To start a worker", command("worker", "MODULE:APP")),
+                    ("In Django", "manage.py alkstore_worker"),
+                ]
+            return [("To start a worker", on_queue(*start[1].split(), "--exec …"))]
+        case "unswept" | "unpruned" | "unpruned history":
+            return [("Run this now, and then regularly", on_queue("sweep"))]
+        case "paused":
+            return [("To resume it", on_queue("resume", queue=_with_tenant(finding)))]
+        case "held by limit" if limit := _LIMIT.search(detail):
+            raised = on_queue("limit", *_doubled(limit), queue=_with_tenant(finding))
+            return [("To raise the limit, for example", raised)]
+        # If no worker serves the tenants, the remedy explains how to configure one.
+        case "flooding tenant" if "-- to serve tenants" not in remedy:
+            tenant = _with_tenant(finding)
+            return [
+                ("To see its jobs", on_queue("jobs", queue=tenant)),
+                ("To limit it, for example", on_queue("limit", "--concurrency 1", queue=tenant)),
+                ("To pause it", on_queue("pause", queue=tenant)),
+            ]
+        case "deadly job" | "long job" if job:
+            return [
+                ("To see the job", on_queue("get", ids=[job[1]])),
+                ("To cancel the job", on_queue("cancel", ids=[job[1]])),
+            ]
+        case "long batch" if job:
+            return [("To see why it waits", on_queue("get", ids=[job[1]]))]
+        case "unfinished cancel" if job:
+            return [("To cancel the rest", on_queue("cancel", "--batch", ids=[job[1]]))]
+        case "overdue schedule":
+            return [("To start a scheduler", command("run-schedules"))]
+        case "paused schedule":
+            return [("To resume it", command("resume-schedule", subject))]
+        case "skipped run" if run := re.search(r"--scheduled-for [\dTZ:-]+$", remedy):
+            return [("To make up the run", command("trigger-schedule", subject, options=[run[0]]))]
+        case "missing objects" if remedy.startswith("-- restore a backup"):
+            install = command("install", options=["--accept-data-loss"])
+            return [("Restore a backup, or continue with empty tables", install)]
+        case "missing objects":
+            return [("To recreate them", command("install"))]
+        case "old schema":
+            return [("To upgrade the schema", command("install"))]
+    return []
+
+
+def shell_quote(text: str) -> str:
+    """Quote an argument. Invisible characters are escaped, because they do not survive pasting."""
+    if text.isprintable():
+        quoted = shlex.quote(text)
+        return f"'{quoted}'" if quoted.startswith("=") else quoted  # zsh would expand =name
+    escaped = (
+        c
+        if c.isprintable() and c not in "\\'!"
+        else "".join(f"\\{b:03o}" for b in c.encode(errors="surrogateescape"))
+        for c in text
+    )
+    return f"$'{''.join(escaped)}'"
+
+
+def _with_tenant(finding: Row) -> str:
+    """Return the queue's full name, for a finding whose detail has no name but the tenant's."""
+    _, has_tenant, tenant = finding["detail"].partition(" (tenant ")
+    return f"{finding['subject']}/tenant={tenant[:-1]}" if has_tenant else str(finding["subject"])
+
+
+def _doubled(limit: re.Match[str]) -> list[str]:
+    """Return the options of `alkstore limit` for twice the limit, or the highest allowed."""
+    options = ["--shared"] if limit["shared"] else []
+    if limit["concurrency"]:
+        options.append(f"--concurrency {min(2 * int(limit['concurrency']), 1000)}")
+    if limit["rate"]:
+        period = _PERIODS.get(limit["per"], f"{limit['per']}s")
+        options.append(f"--rate {min(2 * int(limit['rate']), 1_000_000)} --per {period}")
+    return options

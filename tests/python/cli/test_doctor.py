@@ -34,14 +34,14 @@ def test_doctor_prints_findings_with_working_remedies(
     }[engine]
     assert command("doctor") == (
         1,
-        f"""\
-CRITICAL  no worker: late
+        """\
+CRITICAL  No worker: late
   3 minutes without a worker: 1 job is ready to run
-  -- start a worker:  alkstore work late --exec …
+  To start a worker:  alkstore work late --exec …
 
-WARNING  unswept: emails
+WARNING  Expired jobs not cleaned up: emails  [unswept]
   1 expired job has not been moved to the dead-letter queue
-  {sweep}
+  Run this now, and then regularly:  alkstore sweep emails
 """,
         "alkstore: critical problems found: 1 of 2\n",
     )
@@ -59,8 +59,8 @@ WARNING  unswept: emails
     assert job.ack()
     status, output, error = command("doctor")
     assert (status, error) == (0, "")
-    execute(store, output.splitlines()[-1])
-    assert command("doctor")[1].startswith("WARNING  dead letters: emails\n")
+    execute(store, sweep)
+    assert command("doctor")[1].startswith("WARNING  Dead jobs: emails  [dead letters]\n")
 
 
 def test_the_comment_of_a_remedy_gets_its_own_line(
@@ -69,18 +69,14 @@ def test_the_comment_of_a_remedy_gets_its_own_line(
     """Text in a name that looks like a comment does not split the statement."""
     clock.hide()
     for name in ("a", "b;  -- c"):
-        queue = store.queue(name)
-        queue.enqueue(1)
-        job = queue.claim_one("w")
-        assert job is not None
-        job.fail("no")
+        check_in(store, name, "q", 0)
     lines = command("doctor")[1].splitlines()
     assert lines[2].startswith("  SELECT ")
-    assert lines[2].endswith(" WHERE queue = 'a';")
-    assert lines[3].startswith("  -- to retry them ")
-    assert lines[4:6] == ["", "WARNING  dead letters: b;  -- c"]
-    assert lines[7].endswith(" WHERE queue = 'b;  -- c';")
-    assert lines[8].startswith("  -- to retry them ")
+    assert lines[2].endswith(" WHERE worker_id = 'a';")
+    assert lines[3].startswith("  -- read the log ")
+    assert lines[4:6] == ["", "CRITICAL  Stuck worker: b;  -- c"]
+    assert lines[7].endswith(" WHERE worker_id = 'b;  -- c';")
+    assert lines[8].startswith("  -- read the log ")
 
 
 @pytest.mark.slow
@@ -89,14 +85,14 @@ def test_a_remedy_keeps_characters_that_python_considers_unprintable(
 ) -> None:
     """An example is a character that is newer than Python's Unicode tables."""
     clock.hide()
-    store.queue("a\ue000\u3000b").enqueue(1, expires_s=1)
-    store.queue("c\ue000").enqueue(1, expires_s=1)
-    clock.advance(62)
-    for line in command("doctor")[1].splitlines()[2::4]:
-        remedy = line.strip()
+    for name in ("a\ue000\u3000b", "c\ue000"):
+        check_in(store, name, "q", 0)
+    first, second = objects(command("doctor", "--json")[1])
+    assert "\ue000" in second["remedy"]
+    for finding in (first, second):
+        remedy = finding["remedy"].partition("  -- ")[0]
+        assert remedy in command("doctor")[1]
         assert remedy in client(web.app(target)).get("/").text.replace("&#39;", "'")
-        execute(store, remedy)
-    assert "unswept" not in command("doctor")[1]
 
 
 def test_control_characters_are_escaped(
@@ -105,14 +101,14 @@ def test_control_characters_are_escaped(
     store.queue("a\x1b[2J\u202e\n").enqueue(1, expires_s=1)
     clock.advance(100)
     _, output, _ = command("doctor")
-    assert "unswept: a\\x1b[2J\\u202e\\n\n" in output
+    assert ": a\\x1b[2J\\u202e\\n  [unswept]\n" in output
     assert output.replace("\n", "").isprintable()
 
 
 @pytest.mark.parametrize(
     ("package", "finding", "remedy"),
     [
-        ("0.99.0", "old schema", "-- alkstore install"),
+        ("0.99.0", "old schema", "To upgrade the schema:  alkstore install"),
         ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
     ],
 )
@@ -130,7 +126,7 @@ def test_a_compatible_version_mismatch_is_a_notice(
     assert command("doctor") == (
         0,
         f"""\
-NOTICE  {finding}: {min(schema, package)}
+NOTICE  Outdated {finding.removeprefix("old ")}: {min(schema, package)}  [{finding}]
   the schema is version {schema}, but the package is {package}
   {remedy}
 """,
@@ -146,4 +142,4 @@ def test_the_upgrade_remedy_names_a_custom_schema(
     alkstore.install(target, schema="my jobs")
     monkeypatch.setattr(views, "SCHEMA_VERSION", "0.99.0")
     _, output, _ = command("doctor", "--schema", "my jobs")
-    assert output.endswith("\n  -- alkstore install --schema 'my jobs'\n")
+    assert output.endswith(":  alkstore install --schema 'my jobs'\n")

@@ -69,10 +69,8 @@ def test_a_shell_passes_any_queue_name_to_the_worker(
     clock.advance(61)
     remedies = findings(command, "no worker")
     assert len(remedies) == 2 * len(NAMES)
-    printed = command("doctor")[1].splitlines()
     parse = parser().parse_args
     for subject, remedy in remedies.items():
-        assert f"  {remedy}" in printed
         script = f"alkstore() {{ printf '%s\\0' \"$@\"; }}; {shell_command(remedy)}"
         options = parse(subprocess.check_output(["bash", "-c", script]).decode().split("\0")[:-1])
         assert "__alkstore_outbox_" * options.outbox + options.queue == subject

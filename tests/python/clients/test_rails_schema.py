@@ -60,7 +60,7 @@ def by_sql(path):
 
 def test_doctor_reports_the_missing_objects(loaded, capsys):
     assert main(["doctor", "--url", str(loaded)]) == 1
-    assert "CRITICAL  missing objects: view" in capsys.readouterr().out
+    assert "CRITICAL  Missing objects: view" in capsys.readouterr().out
 
 
 @pytest.mark.parametrize("install", [by_command, by_open, by_sql])

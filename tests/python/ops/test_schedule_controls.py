@@ -176,7 +176,7 @@ def test_skipped_runs_are_listed_after_the_clock_was_corrected(store, clock, com
     clock.advance(DAY_S)
     store.fire_schedules()
     clock.advance(-DAY_S)
-    assert "schedule ahead: s" in command("doctor")[1]
+    assert "Clock set back: s  [schedule ahead]" in command("doctor")[1]
     store.schedule("s", "@every 1h", "q", 1)
     assert "schedule ahead" not in command("doctor")[1]
     assert "paused 24 " in " ".join(command("schedules")[1].split())

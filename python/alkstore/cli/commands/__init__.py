@@ -3,8 +3,7 @@
 Each module has a function `register(commands)` that declares its commands with `add_command`.
 """
 
-# The commands of each module, so that a command imports only its own. `alkstore --help` lists them
-# in this order.
+# The commands of each module, so that a command imports only its own.
 MODULES = {
     "installation": ("sql", "install", "move"),
     "work": ("work",),
@@ -24,4 +23,20 @@ MODULES = {
     ),
     "streams": ("streams", "tail", "publish", "trim"),
     "metrics": ("metrics",),
+}
+
+# The sections of `alkstore --help`.
+GROUPS = {
+    "workers": ("worker", "work", "workers", "end-claims"),
+    "setup": ("install", "sql", "move"),
+    "monitoring": ("doctor", "stats", "tasks", "web", "metrics", "locks"),
+    "jobs": ("enqueue", "jobs", "get", "wait", "reschedule", "cancel"),
+    "dead jobs": ("dead", "revive", "discard", "dead-notice"),
+    "queues": ("pause", "resume", "limit", "history"),
+    "cleanup": ("sweep", "purge-history", "erase-tenant"),
+    "schedules": (
+        *("schedules", "schedule", "unschedule", "trigger-schedule"),
+        *("pause-schedule", "resume-schedule", "run-schedules"),
+    ),
+    "streams": ("streams", "publish", "tail", "trim"),
 }

@@ -6,6 +6,7 @@ import argparse
 import shlex
 from collections.abc import Iterable, Iterator
 
+from ...ops.batch_waits import Explanation, explain_waits
 from ...ops.formatting import (
     format_duration,
     format_utc,
@@ -34,6 +35,24 @@ from ..output import without_now
 
 _ATTEMPT_KEYS = ("attempt", "outcome", "error", "worker_id", "run_at", "claimed_at", "ended_at")
 
+_MAX_EXAMINED = 10_000  # jobs, to explain why a batch waits
+_WAIT_REASONS = {
+    "cancelling": "A nested batch in {queue} is being cancelled. If the cancel was interrupted, "
+    "repeat it.",
+    "paused queue": "The queue {queue} is paused.",
+    "paused tenant": "The tenant {queue} is paused.",
+    "no worker": "No worker has checked in for {queue}.",
+    "limit": "Held in {queue} by {limit}.",
+    "expired": "Expired, and waiting for a sweep of {queue}.",
+    "lapsed": "The lease expired, and the next claim on {queue} recovers the job.",
+    "retrying": "Waiting for a retry in {queue}. The last is due {due}.",
+    "delayed": "Delayed in {queue}. The last is due {due}.",
+    "serial key": "Behind another job with the same serial key in {queue}.",
+    "ready": "Waiting for a free worker in {queue}.",
+    "processing": "Running in {queue}.",
+    "nested": "Waiting for the children of nested batches in {queue}.",
+}
+
 
 def register(commands: Subparsers) -> None:
     command = add_command(
@@ -44,7 +63,7 @@ def register(commands: Subparsers) -> None:
         ["alkstore get 7", "alkstore get emails 7 --json | jq -r .payload"],
         grant="viewer",
         details="QUEUE is optional. Finished jobs and earlier attempts are shown if the queue "
-        "records them; see `alkstore history`.",
+        "records them; see `alkstore history`. For a waiting batch, the command says why it waits.",
     )
     add_job(command)
     add_json(command, "one object")
@@ -67,6 +86,8 @@ def _get(options: argparse.Namespace) -> Iterable[str]:
         job = job or _finished_job(attempts, batch, status, views.now())
         job |= describe_batch(views, job_id, batch)
         job |= {name: status and status[name] for name in REPORTED}
+        waiting = [job_id] if job["batch_state"] == "waiting" and not options.json else []
+        explanation = explain_waits(views, waiting, _MAX_EXAMINED).get(job_id)
     history = [
         {name: row[name] for name in _ATTEMPT_KEYS}
         | {"revived": row["died"] and (is_live or row is not attempts[-1])}
@@ -74,7 +95,11 @@ def _get(options: argparse.Namespace) -> Iterable[str]:
     ]
     if options.json:
         return [json_line(without_now(job) | {"history": [*map(with_iso_times, history)]})]
-    return [*_detail_lines(job, history), *_history_lines(history, job["now"])]
+    return [
+        *_detail_lines(job, history),
+        *_wait_lines(explanation, job["now"]),
+        *_history_lines(history, job["now"]),
+    ]
 
 
 def _history_hint(views: Views, options: argparse.Namespace, queue: str | None) -> str:
@@ -136,6 +161,19 @@ def _detail_lines(job: Row, history: list[Row]) -> Iterator[str]:
         if text is not None:
             yield f"\n{name}"
             yield from map(printable, text.split("\n"))
+
+
+def _wait_lines(explanation: Explanation | None, now: int) -> Iterator[str]:
+    if explanation is None or not explanation.waits:
+        return
+    yield "\nwhy this batch waits"
+    for wait in explanation.waits:
+        more = f" and {wait.jobs - 1} more" if wait.jobs > 1 else ""
+        due = relative_time(wait.last_due_at, now)
+        reason = _WAIT_REASONS[wait.reason].format(queue=wait.queue, limit=wait.limit, due=due)
+        yield printable(f"job {wait.job_id}{more}: {reason}")
+    if not explanation.is_complete:
+        yield "Only a part of this large batch was examined."
 
 
 def _history_lines(history: list[Row], now: int) -> Iterator[str]:

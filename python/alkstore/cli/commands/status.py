@@ -14,10 +14,14 @@ from itertools import groupby
 from operator import itemgetter
 from shutil import get_terminal_size
 from textwrap import fill, indent, wrap
+from urllib.parse import unquote
 
 from ...calls.arguments import sized_name
 from ...engines.inspection import install_command
 from ...errors import AlkstoreError, Busy, MissingObjects, Unavailable
+from ...ops.findings import commands as remedy_commands
+from ...ops.findings import shell_quote
+from ...ops.findings import title as finding_title
 from ...ops.formatting import (
     Column,
     format_iso,
@@ -33,6 +37,7 @@ from ...ops.views import COUNTS, Row, Views, describe_limit
 from ...runner.durations import duration
 from ...target import is_postgres
 from ..arguments import (
+    DEFAULT_SCHEMA,
     TENANT_HELP,
     Subparsers,
     add_command,
@@ -52,6 +57,9 @@ from ..output import format_listing
 _INDENT = "  "
 # A statement and the comment after it. The separator does not count inside a quoted name.
 _STATEMENT_AND_COMMENT = re.compile(r"""(?!--)((?:[^'"]|'[^']*'|"[^"]*")*?;)  (-- .*)""")
+_MAY_HOLD_SECRET = re.compile(r"://.*:.*@|(password|pwd|secret|_key|options)\s*=", re.I | re.S)
+# The shell refuses the command while the variable is unset, so it cannot reach another database.
+_HIDDEN_URL = '--url "${DOCTOR_URL:?}"'
 
 # These counts get a column only if at least one queue has such jobs.
 _OPTIONAL_COUNTS = ("waiting", "lapsed", "expired", "dead")
@@ -93,7 +101,11 @@ def _doctor(options: argparse.Namespace) -> Iterator[str]:
     if options.json:
         yield from map(json_line, findings)
     else:
-        yield "\n\n".join(map(_format_finding, findings)) or "all is well"
+        database = _database_options(options)
+        report = "\n\n".join(_format_finding(finding, database) for finding in findings)
+        yield report or "all is well"
+        if _HIDDEN_URL in report:
+            yield "\nFirst set DOCTOR_URL to your --url, which may contain a password."
         # Only on a terminal: monitoring scripts take any further output for a problem.
         if sys.stderr.isatty() and not is_postgres(resolve_target(options)):
             _note_wal_reset_bug()
@@ -130,15 +142,36 @@ def _note_wal_reset_bug() -> None:
         print(fill(note, get_terminal_size().columns), file=sys.stderr)
 
 
-def _format_finding(finding: Row) -> str:
+def _database_options(options: argparse.Namespace) -> list[str]:
+    """Return the quoted options with which another command reaches the same database."""
+
+    def option(name: str, value: str) -> str:
+        return f"--{name}{'=' if value.startswith('-') else ' '}{shell_quote(value)}"
+
+    words = []
+    if options.url is not None:
+        is_secret = is_postgres(options.url) and _MAY_HOLD_SECRET.search(unquote(options.url))
+        words.append(_HIDDEN_URL if is_secret else option("url", options.url))
+    if options.schema != DEFAULT_SCHEMA:
+        words.append(option("schema", options.schema))
+    return words
+
+
+def _format_finding(finding: Row, database: list[str]) -> str:
     """Format a finding. The remedy is neither wrapped nor truncated, so that it can be pasted."""
     # The remedy needs no escaping, because the doctor view has already escaped it.
     *fields, remedy = finding.values()
     severity, name, subject, detail = map(printable, fields)
     detail = fill(detail, get_terminal_size().columns - len(_INDENT), break_long_words=False)
-    if parts := _STATEMENT_AND_COMMENT.fullmatch(remedy):
+    if advice := remedy_commands(finding, database):
+        # With the purpose in front, pasting a whole finding runs none of its commands.
+        remedy = "\n".join(f"{purpose}:  {command}" for purpose, command in advice)
+    elif parts := _STATEMENT_AND_COMMENT.fullmatch(remedy):
         remedy = "\n".join(parts.groups())
-    return f"{severity.upper()}  {name}: {subject}\n" + indent(f"{detail}\n{remedy}", _INDENT)
+    heading = f"{severity.upper()}  {finding_title(name)}: {subject}"
+    if finding_title(name).lower() != name:  # alerts and the manual use the name
+        heading += f"  [{name}]"
+    return f"{heading}\n" + indent(f"{detail}\n{remedy}", _INDENT)
 
 
 def _register_stats(commands: Subparsers) -> None:
