@@ -2,6 +2,8 @@
 
 import json
 
+import psycopg
+
 from alkstore.ops import task_stats
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.clock import Clock
@@ -19,3 +21,10 @@ def test_the_overview_names_the_slower_tasks_of_every_shard(pg_url, monkeypatch)
     text = seen(pg_url, "/").text
     assert "resize in a is 4" in text
     assert "resize in c is 4" in text
+
+
+def test_the_overview_opens_if_a_shard_is_too_slow_to_compare_tasks(pg_url, monkeypatch):
+    monkeypatch.setattr(task_stats, "_TIMEOUT_S", 0.5)
+    with psycopg.connect(shards_of(pg_url)[1]) as connection:
+        connection.execute("LOCK alkstore._task_activity")
+        assert "The check for slower tasks timed out." in seen(pg_url, "/").text
