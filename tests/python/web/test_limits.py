@@ -13,7 +13,7 @@ def test_the_overview_and_a_queue_page_show_limits(target, store, clock):
     assert {"free", "empty limited to 2 at once", "full held by its limit of 1 at once"} < {*names}
     page = seen(target, "/queue?queue=throttled")
     assert "throttled held by its limit of 1 per hour Workers" in page.text
-    assert "to raise the limit" in page.text
+    assert "To raise the limit, for example: alkstore limit throttled " in page.text
     assert "add workers" not in page.text
     page = seen(target, "/queue?queue=below+rate")
     assert "below rate limited to 9 at once and 100 per second" in page.text
