@@ -86,7 +86,7 @@ def test_doctor_names_a_task_until_it_has_run_or_is_erased(engine_app, installed
         new.worker(burst=True).run()
     report = output(installed_target, "doctor")
     assert "wrong clock" in report
-    assert "unrunnable jobs" not in report
+    assert "Unrunnable jobs" not in report
 
 
 @pytest.mark.parametrize("scope", [None, "per_tenant", "shared"])
