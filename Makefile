@@ -23,7 +23,7 @@ unexport PYTHONDONTWRITEBYTECODE
 	test-packages test-slow test-sqlite-configurations torture-sqlite torture-postgres torture-network \
 	torture-pgbouncer torture-app-sqlite torture-app-postgres torture-django-sqlite torture-django-postgres \
 	test-newest-python test-oldest-libraries test-windows compare sustained instructions generate \
-	test-setup test-quick-sql test-quick-python test-large-payloads torture-router
+	test-setup test-quick-sql test-quick-python test-large-payloads torture-router dist lint-workflows
 
 help:
 	@awk -F ':.*## ' '/^[a-z-]+:.*##/ { printf "make %-12s%s\n", $$1, $$2 }' Makefile
@@ -100,10 +100,31 @@ lint: venv ## Run the linters and the type checker
 	$(PY) -m tests.generate --check
 	$(VENV)/bin/hadolint tests/sql/docker/Dockerfile
 
+# This is not part of `make lint`, because it needs either actionlint or micromamba.
+ACTIONLINT := $(or $(shell command -v actionlint 2> /dev/null),build/actionlint/bin/actionlint)
+
+lint-workflows: $(ACTIONLINT)
+	$(ACTIONLINT) .github/workflows/*.yml
+
+build/actionlint/bin/actionlint:
+	@command -v micromamba > /dev/null || { echo 'actionlint was not found: install it, or micromamba, on PATH' >&2; exit 1; }
+	micromamba create --quiet --yes --prefix '$(CURDIR)/build/actionlint' --override-channels --channel conda-forge actionlint
+
 build: ## Build the single-file installers and migrations as build/alkstore-*.sql
 	@$(CHECK_PYTHON)
 	rm -rf build/extension  # may contain files of another version
 	PYTHONPATH=python $(PYTHON) -B -c 'import alkstore.ops.artifacts as i; i.write_files(i.Path("build"))'
+
+# `python -m build` builds the wheel from the source archive. Nothing is uploaded.
+dist: venv build ## Build and check the wheel, source archive, SQL installers and manual in build/dist
+	rm -rf build/dist
+	$(PY) -m build --outdir build/dist/packages
+	cp build/alkstore-*.sql build/dist
+	$(PY) docs/site/build.py
+	cp -R build/site/site build/dist/manual
+	$(PY) -m tests.harness.smoke build/dist/packages
+	MAKEFLAGS= $(PY) -m pytest tests/python/distribution
+	@echo 'Built and checked:'; ls -d build/dist/packages/* build/dist/*.sql build/dist/manual
 
 install: ## Install the PostgreSQL extension files (options: PG_CONFIG=..., DESTDIR=...)
 install uninstall: build

@@ -97,7 +97,7 @@ def _create_prefix() -> None:
         service = r"HKLM\System\CurrentControlSet\Services\MountMgr"
         _run("wine", "reg", "add", service, "/v", "Start", "/t", "REG_DWORD", "/d", "4", "/f")
     _add_missing_dll()
-    # Wine links to / and to the home directory, and building the sdist would walk through both.
+    # Wine links to / and to the home directory, and a tool that follows links would walk both.
     for link in [PREFIX / "dosdevices/z:", *(DRIVE_C / "users").rglob("*")]:
         if link.is_symlink():
             link.unlink()

@@ -34,9 +34,9 @@ from tests.python.helpers.tiers import TESTS, is_slow, quick_tests
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate
 
-# `make test-clients` and `make test-windows` install these tests' dependencies, and name the
+# `make test-clients`, `make dist` and `make test-windows` prepare these tests, and name the
 # directories explicitly.
-collect_ignore = ["clients", "windows"]
+collect_ignore = ["clients", "distribution", "windows"]
 
 # These tests use SQLite databases, but do not test how they are created.
 ON_SQLITE_COPIES = {"calls", "consume", "ops", "runner", "taskcore", "tasks", "web", "worker"}

@@ -1,10 +1,8 @@
-"""The site built by `make docs` has no broken links and loads nothing from other hosts."""
+"""The built manual has no broken links and loads nothing from other hosts."""
 
 from __future__ import annotations
 
 import re
-import subprocess
-import sys
 from pathlib import Path
 from urllib.parse import unquote
 
@@ -18,9 +16,8 @@ ANCHOR = re.compile(r'\bid="?([^"> ]+)')
 
 
 @pytest.fixture(scope="module")
-def site() -> Path:
-    subprocess.run([sys.executable, ROOT / "docs" / "site" / "build.py"], check=True)
-    return ROOT / "build" / "site" / "site"
+def site(dist: Path) -> Path:
+    return dist / "manual"
 
 
 def test_the_navigation_lists_every_page_of_the_manual() -> None:

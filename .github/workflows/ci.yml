@@ -1,0 +1,62 @@
+name: CI
+
+on:
+  push:
+    branches: [main]
+  pull_request:
+  workflow_dispatch:
+
+permissions:
+  contents: read
+
+concurrency:
+  group: ${{ github.workflow }}-${{ github.ref }}
+  cancel-in-progress: ${{ github.event_name == 'pull_request' }}
+
+jobs:
+  linux:
+    runs-on: ubuntu-latest
+    timeout-minutes: 150
+    # .ci/run installs Debian 12's extensions for PostgreSQL 15, which requires root.
+    container:
+      image: python:3.11-bookworm
+      # --init reaps the children of killed workers. The test servers share /dev/shm.
+      options: --init --shm-size=2g
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          fetch-depth: 0 # the upgrade tests read earlier releases from the history
+          persist-credentials: false
+      - uses: actions/setup-node@v5
+        with:
+          node-version: "20" # Debian's is too old for better-sqlite3
+      - name: Install micromamba, which downloads actionlint
+        uses: mamba-org/setup-micromamba@v2
+        with:
+          init-shell: none
+      - name: Install PostgreSQL
+        run: |
+          apt-get update -qq
+          apt-get install -qq -y --no-install-recommends postgresql-15
+        env:
+          DEBIAN_FRONTEND: noninteractive
+      - run: .ci/run
+
+  smoke:
+    strategy:
+      fail-fast: false
+      matrix:
+        os: [macos-latest, windows-latest]
+        python: ["3.11", "3.14"]
+    runs-on: ${{ matrix.os }}
+    timeout-minutes: 15
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: actions/setup-python@v6
+        with:
+          python-version: ${{ matrix.python }}
+      - run: python -m pip install build
+      - run: python -m build --outdir build/dist/packages
+      - run: python -m tests.harness.smoke build/dist/packages

@@ -1,0 +1,14 @@
+"""These tests check the files that `make dist` has built, and run only through that target."""
+
+from __future__ import annotations
+
+from pathlib import Path
+
+import pytest
+
+
+@pytest.fixture(scope="session")
+def dist() -> Path:
+    folder = Path(__file__).parents[3] / "build" / "dist"
+    assert folder.is_dir(), "Run `make dist`, which builds the files that these tests check."
+    return folder
