@@ -6,8 +6,6 @@ import argparse
 import inspect
 import re
 import shlex
-import subprocess
-import sys
 from contextlib import ExitStack, closing
 from http.client import HTTPConnection
 from pathlib import Path
@@ -21,26 +19,27 @@ from tests.python.documents.guides import (
 )
 from tests.python.helpers.manual import (
     blocks,
+    run_with_log,
 )
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import Project
 
-PAGE = read("operations/deployment", "sh", "python", "ini", "yaml")
-[WORKER] = blocks(PAGE, "python")
+PAGE = read("operations/deployment", "sh", "ini", "yaml")
 
 
-def test_the_worker_runs_jobs_and_exits_cleanly_on_sigterm(tmp_path: Path) -> None:
-    (tmp_path / "app").mkdir()
-    (tmp_path / "app" / "worker.py").write_text(WORKER)
-    with alkstore.open(tmp_path / "app.db") as store:
-        emails = store.queue("emails")
-        job_id = emails.enqueue({"to": 7})
-        with subprocess.Popen([sys.executable, "-m", "app.worker"], cwd=tmp_path) as process:
-            try:
-                until(lambda: emails.get_job(job_id) is None)
-            finally:
-                process.terminate()
-    assert process.returncode == 0
+def test_the_commands_deploy_the_shop_of_the_earlier_pages(
+    tmp_path: Path, engine: str, empty_pg_url: str
+) -> None:
+    shop, sign_up, _ = blocks(read("guides/transactions", "python", "sql"), "python")
+    [setting] = re.findall(r"`(URL = .*?)`", PAGE)
+    (tmp_path / "shop.py").write_text("import os\n" + re.sub(r"URL = .*", setting, shop))
+    (tmp_path / "sign_up.py").write_text("from shop import *\n" + sign_up)
+    url = "sqlite:///live.db" if engine == "sqlite" else empty_pg_url.replace(":", "+psycopg:", 1)
+    [commands] = blocks(PAGE, "sh")
+    *setup, worker = re.sub(r"postgresql\S+", shlex.quote(url), commands).splitlines()
+    log = run_with_log("\n".join([*setup, "python sign_up.py", f"{worker} --burst 2>&1"]), tmp_path)
+    assert re.search(r"shop\.welcome.* succeeded", log), log
+    assert not (tmp_path / "app.db").exists()
 
 
 def test_the_worker_commands_have_valid_options() -> None:
@@ -81,7 +80,7 @@ def test_the_kubernetes_probes_answer(tmp_path: Path, target: str) -> None:
 
 def test_the_grace_periods_are_longer_than_the_drain() -> None:
     drain_s = inspect.signature(alkstore.Worker).parameters["drain_s"].default
-    assert f"drain_s={drain_s:g}," in WORKER
+    assert f"{drain_s:g} seconds (`--drain-s`)" in PAGE
     for block in blocks(PAGE, "ini") + blocks(PAGE, "yaml"):
         (seconds,) = re.findall(r"(?:StopSec=|GracePeriodSeconds: )(\d+)", block)
         assert int(seconds) >= drain_s + 10

@@ -8,10 +8,11 @@ from types import ModuleType
 
 import pytest
 from sqlalchemy.exc import IntegrityError
+from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
 
 import alkstore
 from alkstore.testing import enqueued
-from tests.python.documents.guides import create_table, for_engine, loaded, read, run_sql
+from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import execute
 
@@ -21,9 +22,25 @@ ACCOUNTS = "SELECT id, name FROM account ORDER BY id"
 
 @pytest.fixture
 def page(store: alkstore.Store, engine: str, target: str) -> Iterator[ModuleType]:
-    create_table(PAGE, store, engine)
+    # The Python and SQL examples run as different roles, so neither may own the table.
+    execute(store, "CREATE TABLE account (id integer PRIMARY KEY, name text)")
+    if engine == "postgres":
+        execute(store, "GRANT SELECT, INSERT ON account TO PUBLIC")
     with loaded(PAGE, target) as page:
+        add_async_task(page)
         yield page
+
+
+def add_async_task(page: ModuleType) -> None:
+    """Declare the async form of `register`, which the page only describes."""
+    page.async_engine = create_async_engine(page.URL.replace("sqlite:", "sqlite+aiosqlite:"))
+
+    async def aregister(account_id: int, name: str) -> None:
+        async with AsyncSession(page.async_engine) as session, session.begin():
+            if await page.current_job().ack(tx=session):
+                session.add(page.Account(id=account_id, name=name))
+
+    page.aregister = page.app.task(aregister, name="aregister")
 
 
 def work(page: ModuleType) -> None:
@@ -41,7 +58,7 @@ def test_the_examples_commit_jobs_with_their_rows(
     run_sql(PAGE, target, for_engine(engine, enqueue))
     assert execute(store, ACCOUNTS) == [(7, "Ada"), (8, "Bob")]
     calls = [(payload["task"], payload["args"]) for payload in enqueued(store, "emails")]
-    assert calls == [("welcome", [8]), ("welcome", [7])]
+    assert calls == [("shop.welcome", [8]), ("shop.welcome", [7])]
     if engine == "postgres":
         assert sorted(run_sql(PAGE, target, claim)) == ["1|1|8", "2|1|7", "7|Ada", "8|Bob"]
 

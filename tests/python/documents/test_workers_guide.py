@@ -18,7 +18,7 @@ PAGE = read("guides/workers", "python", "sh")
 CLEANUP, HANDLER = blocks(PAGE, "python")
 COMMANDS = "".join(blocks(PAGE, "sh")).splitlines()
 SHOP = blocks(read("guides/tasks", "python", "sql"), "python")[0]
-WELCOME = {"task": "shop.welcome", "args": ["0" * 32, "2027-03-01T00:00:00Z"]}
+WELCOME = {"task": "shop.welcome", "args": [7]}
 
 
 def run_one_job(store: Store, payload: object, arguments: list[str], directory: Path) -> str:
