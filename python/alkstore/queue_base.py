@@ -237,6 +237,10 @@ class QueueBase(Generic[Tx]):
 
         On PostgreSQL it needs `grant_viewer`.
 
+        A page does not read the whole backlog, with two exceptions. `state="running"` also scans
+        the delayed jobs. If another queue's backlog lies before or among the page's jobs, the time
+        grows with the smaller of the two backlogs.
+
         Args:
             state: Return only the jobs for which `Queue.get_status()` reports this state.
             after: The ID of the last job of the previous page.

@@ -62,7 +62,10 @@ def write_package(text: str, package: Path) -> None:
         shop = ROOT / "examples/django/shop"
         shutil.copy(shop / "models.py", package)
         modules.setdefault("tasks", (shop / "tasks.py").read_text())
+    if "\nimport shop\n" in text:  # the testing guide tests the module of the page before it
+        modules["shop"] = EXAMPLE.findall((ROOT / "docs/guides/transactions.md").read_text())[0]
     for name, code in modules.items():
+        code = code.replace("\nimport shop\n", "\nfrom . import shop\n")
         code = code.replace("from shop.", "from .")
         (package / f"{name}.py").write_text(code.replace("from django.tasks", "from django_tasks"))
 

@@ -127,5 +127,5 @@ def test_the_documented_make_targets_and_modules_exist(document: Path) -> None:
 def test_make_without_a_target_lists_the_main_targets() -> None:
     told = run(f"make --no-print-directory -C {ROOT}")
     assert re.findall(r"^make (\w+) ", told, re.MULTILINE) == [
-        *("demo", "test", "lint", "build", "install", "clean")
+        *("demo", "test", "lint", "build", "dist", "install", "clean")
     ]

@@ -10,6 +10,7 @@ import pytest
 
 import alkstore
 from alkstore.engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
+from alkstore.ops.findings import TITLES
 from alkstore.tasks import App
 from tests.harness import releases
 from tests.harness.features import use_every_feature
@@ -122,3 +123,7 @@ def test_version_mismatch_on_sqlite(command, target):
     assert command("stats")[2] == f"alkstore: {version_mismatch().partition(': ')[2]}"
     alkstore.open(target).close()
     assert command("stats")[0] == 0
+
+
+def test_every_finding_is_listed_under_its_title():
+    assert [name for name, title in TITLES.items() if f"**{title}** (`{name}`)" not in PAGE] == []
