@@ -7,6 +7,7 @@ import shlex
 from collections.abc import Sequence
 
 from ..calls.arguments import queue_argument
+from ..calls.reserved import TENANT_MARK
 from .views import Row
 
 TITLES = {
@@ -164,7 +165,8 @@ def shell_quote(text: str) -> str:
 def _with_tenant(finding: Row) -> str:
     """Return the queue's full name, for a finding whose detail has no name but the tenant's."""
     _, has_tenant, tenant = finding["detail"].partition(" (tenant ")
-    return f"{finding['subject']}/tenant={tenant[:-1]}" if has_tenant else str(finding["subject"])
+    queue: str = finding["subject"]
+    return f"{queue}{TENANT_MARK}{tenant[:-1]}" if has_tenant else queue
 
 
 def _doubled(limit: re.Match[str]) -> list[str]:
