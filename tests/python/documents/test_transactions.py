@@ -3,12 +3,14 @@
 from __future__ import annotations
 
 import asyncio
+import sys
 from collections.abc import Iterator
-from types import ModuleType
+from types import ModuleType, SimpleNamespace
 
 import pytest
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, create_async_engine
+from sqlalchemy.orm import Mapped
 
 import alkstore
 from alkstore.testing import enqueued
@@ -21,7 +23,11 @@ ACCOUNTS = "SELECT id, name FROM account ORDER BY id"
 
 
 @pytest.fixture
-def page(store: alkstore.Store, engine: str, target: str) -> Iterator[ModuleType]:
+def page(
+    store: alkstore.Store, engine: str, target: str, monkeypatch: pytest.MonkeyPatch
+) -> Iterator[ModuleType]:
+    # `loaded` leaves annotations as strings, which SQLAlchemy resolves through sys.modules.
+    monkeypatch.setitem(sys.modules, "shop", SimpleNamespace(Mapped=Mapped))
     # The Python and SQL examples run as different roles, so neither may own the table.
     execute(store, "CREATE TABLE account (id integer PRIMARY KEY, name text)")
     if engine == "postgres":

@@ -99,7 +99,7 @@ class DataclassOrder:
 def test_an_old_worker_drops_a_new_field_unless_its_model_forbids_extra_ones(
     engine_app, installed_target, old_model, expected
 ):
-    clock, received = Clock(installed_target), []
+    received = []
 
     def declare(app, model):
         @app.task(name="ship", max_attempts=1)
@@ -112,8 +112,7 @@ def test_an_old_worker_drops_a_new_field_unless_its_model_forbids_extra_ones(
     with closing(App(installed_target)) as new:
         declare(new, NewOrder).enqueue(NewOrder(id=7, gift=True))
         engine_app.worker(burst=True).run()
-        clock.advance(5)
-        new.worker(burst=True).run()
+        drain(new, fast_forward=True)
     assert received == [expected]
 
 
