@@ -246,7 +246,9 @@ def test_the_cli_and_dashboard_show_the_same_on_a_standby(
     assert views(pair.standby) == views(pair.primary)
     for look in LOOKS:
         there, here = (run(capsys, *look, "--url", server.url) for server in pair)
-        assert (look, here, here[2]) == (look, there, "")
+        # The commands that doctor suggests repeat its --url.
+        expected = there[1].replace(pair.primary.url, pair.standby.url)
+        assert (look, here, there[2]) == (look, (there[0], expected, ""), "")
     for name in PAGES:
         path = f"/{name.replace('queues', '')}?queue=emails&id=1"
         first, second = (client(web.app(server.url)).get(path) for server in pair)
