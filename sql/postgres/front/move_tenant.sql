@@ -8,21 +8,24 @@
 -- Approach: move_tenant only checks and records the move. A deferred trigger makes it while the transaction commits, and removes the
 --   old settings last. The settings are on at least one shard at every step, and a repeated call collects them from all shards.
 SELECT $script$
+-- A move always leaves a pin, so only a pinned tenant can have history on another shard.
+CREATE OR REPLACE FUNCTION alkstore_front.is_pinned(queue text) RETURNS boolean LANGUAGE plpgsql
+AS $$ BEGIN RETURN EXISTS (SELECT FROM alkstore_front.pin n WHERE n.key = alkstore_front.pin_key(queue)); END $$;
+
 -- The shard for the calls that can read a finished job.
 CREATE OR REPLACE FUNCTION alkstore_front.history_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql
 AS $$
+DECLARE
+  shard integer := alkstore_front.job_shard(queue, job_id);  -- first, because it waits for a move that is about to add the pin
 BEGIN
-  IF strpos(queue, '/tenant=') > 0 AND alkstore_front.is_spread(split_part(queue, '/tenant=', 1)) THEN
-    queue := NULL;
-  END IF;
-  RETURN alkstore_front.job_shard(queue, job_id);
+  RETURN CASE WHEN alkstore_front.is_pinned(queue) THEN alkstore_front.job_shard(NULL, job_id) ELSE shard END;
 END $$;
 
--- True if sweeps and purges must visit every shard. A move always leaves a pin.
+-- True if sweeps and purges must visit every shard.
 CREATE OR REPLACE FUNCTION alkstore_front.has_spread_history(queue text) RETURNS boolean LANGUAGE plpgsql
 AS $$
 BEGIN
-  RETURN alkstore_front.has_copied_settings(queue) OR EXISTS (SELECT FROM alkstore_front.pin n WHERE n.key = alkstore_front.pin_key(queue));
+  RETURN alkstore_front.has_copied_settings(queue) OR alkstore_front.is_pinned(queue);
 END $$;
 
 -- Has rows only inside a transaction.
