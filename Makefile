@@ -301,7 +301,7 @@ test-docker:
 	$(DOCKER_TESTS) up --abort-on-container-exit --exit-code-from tests; \
 		status=$$?; $(DOCKER_TESTS) down --volumes; exit $$status
 
-# Takes twenty minutes and needs an idle machine. Rewrites the results in docs/performance.md.
+# Takes 25 minutes and needs an idle machine. Rewrites the results in docs/performance.md.
 compare: venv
 	$(PY) $(INSTALL_PACKAGES) --optional redis
 	$(PY) -m bench compare $(OPTIONS)
