@@ -1,4 +1,4 @@
--- alkstore 0.21.0 for PostgreSQL (14 or later), in one file. Run it with any client.
+-- alkstore 0.21.1 for PostgreSQL (14 or later), in one file. Run it with any client.
 -- It installs into the schema alkstore. To use another schema, first run:  SET alkstore.schema = 'jobs';
 -- It also upgrades an earlier release, without stopping workers. The script is atomic, and concurrent runs are safe. Running it
 -- again only recreates missing objects.
@@ -21,7 +21,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  new_version text := '0.21.0';
+  new_version text := '0.21.1';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -1079,7 +1079,7 @@ END $$;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT '0.21.0' $$;
+AS $$ SELECT '0.21.1' $$;
 COMMENT ON FUNCTION @alkstore@.version() IS
 'Returns the version of the installed alkstore schema, as text.
 
@@ -5990,6 +5990,11 @@ BEGIN
     ORDER BY -b.job_id
     LIMIT 1;
     IF next_id IS NOT NULL THEN
+      IF NOT was_marked THEN
+        -- add_children cannot see the mark until this step commits, so this lock makes it wait. Otherwise children that keep
+        -- nesting batches would stay ahead of every pass. If the parent is already locked, the next pass finds any additions.
+        PERFORM FROM @alkstore@._job j WHERE j.id = next_id FOR UPDATE SKIP LOCKED;
+      END IF;
       IF @alkstore@._mark_batch(next_id, true) THEN
         phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
         here := next_id;
@@ -11128,7 +11133,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS '0.21.0';
+COMMENT ON VIEW @alkstore@._doctor_objects IS '0.21.1';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.

@@ -5234,6 +5234,11 @@ BEGIN
     ORDER BY -b.job_id
     LIMIT 1;
     IF next_id IS NOT NULL THEN
+      IF NOT was_marked THEN
+        -- add_children cannot see the mark until this step commits, so this lock makes it wait. Otherwise children that keep
+        -- nesting batches would stay ahead of every pass. If the parent is already locked, the next pass finds any additions.
+        PERFORM FROM alkstore._job j WHERE j.id = next_id FOR UPDATE SKIP LOCKED;
+      END IF;
       IF alkstore._mark_batch(next_id, true) THEN
         phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
         here := next_id;
@@ -8634,7 +8639,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.21.0' $$;
+    AS $$ SELECT '0.21.1' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -8989,7 +8994,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.21.0';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.21.1';
 
 CREATE TABLE alkstore._lock (
     name text NOT NULL COLLATE pg_catalog."C",

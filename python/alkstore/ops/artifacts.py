@@ -43,6 +43,7 @@ _EARLIER_RELEASES = [
     "0.18.0",
     "0.19.0",
     "0.20.0",
+    "0.21.0",
 ]
 # End of generated lines
 

@@ -308,6 +308,11 @@ BEGIN
     ORDER BY -b.job_id
     LIMIT 1;
     IF next_id IS NOT NULL THEN
+      IF NOT was_marked THEN
+        -- add_children cannot see the mark until this step commits, so this lock makes it wait. Otherwise children that keep
+        -- nesting batches would stay ahead of every pass. If the parent is already locked, the next pass finds any additions.
+        PERFORM FROM alkstore._job j WHERE j.id = next_id FOR UPDATE SKIP LOCKED;
+      END IF;
       IF alkstore._mark_batch(next_id, true) THEN
         phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
         here := next_id;
