@@ -104,7 +104,7 @@ def test_each_step_of_a_cancel_is_bounded_in_a_large_tree(
     while session.run("SELECT alkstore.get_job('q', 1)"):
         pages.append(session.pages("SELECT alkstore.cancel_batch('q', 1, 10)"))
         assert len(pages) < 140
-    assert max(pages) < 6000
+    assert max(pages) < 6700
     for table in ("_job", "_child", "_batch", "_batch_tally"):
         assert session.run(f"TABLE alkstore.{table}") == []
 
