@@ -5,6 +5,7 @@ import sys
 import threading
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
+from types import SimpleNamespace
 
 import pytest
 
@@ -125,6 +126,40 @@ def test_a_job_that_blocks_the_callers_loop_times_out(local, gate, caplog, loop_
             gate.open()
     awaited._threads.shutdown()
     assert record(queue, job_id).last_error == "TimeoutError: the handler took longer than 0.5 s"
+
+
+@pytest.mark.parametrize("reader", ["_on_blocked", "frame"])
+@pytest.mark.parametrize("place", ["handler", "subtask", "callback"])
+def test_the_loop_may_resume_while_the_worker_reads_its_stack(
+    local, gate, monkeypatch, loop_kind, place, reader
+):
+    if (loop_kind, place, reader) == ("uvloop", "callback", "frame"):
+        pytest.skip("uvloop does not reveal the context of a running callback")
+    resumed = threading.Event()
+
+    def outdated_frames():
+        frames = sys._current_frames()
+        if gate.begun and sys._getframe(1).f_code.co_name == reader:
+            gate.open()
+            assert resumed.wait(LONG_S)
+        return frames
+
+    async def handle(job):
+        try:
+            if place == "callback":
+                asyncio.get_running_loop().call_soon(gate, job)
+            else:
+                await blocking(gate, in_subtask=place == "subtask")(job)
+            await forever(job)
+        finally:
+            asyncio.get_running_loop().call_soon(resumed.set)  # when no task is running
+
+    monkeypatch.setattr(coroutines, "sys", SimpleNamespace(_current_frames=outdated_frames))
+    queue = local.queue("q", max_attempts=1)
+    job_id = queue.enqueue(1)
+    with running(local, {"q": handle}, timeout_s=0.05) as worker:
+        until(lambda: worker.error or (resumed.is_set() and is_dead(queue, job_id)))
+    assert record(queue, job_id).last_error == TIMED_OUT
 
 
 def test_a_job_is_not_blamed_for_an_outside_task_that_it_awaits(local, gate, caplog):

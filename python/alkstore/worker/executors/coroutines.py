@@ -217,7 +217,9 @@ class CoroutineExecutor(InProcessExecutor):
         # Only its handle reveals the context of a callback. The handles of uvloop have no frame.
         for each, _ in walk_stack(frame) if frame else ():
             if each.f_code is asyncio.Handle._run.__code__:
-                found: ClaimedJob | None = each.f_locals["self"]._context.get(owner, [None])[0]
+                # The loop may have resumed meanwhile, and a handle that has run clears `self`.
+                handle = each.f_locals.get("self")
+                found: ClaimedJob | None = handle and handle._context.get(owner, [None])[0]
                 return found
         return None
 
