@@ -5,6 +5,7 @@ import sys
 import threading
 from contextvars import Context, ContextVar, copy_context
 from functools import partial
+from itertools import product
 from types import SimpleNamespace
 
 import pytest
@@ -128,13 +129,20 @@ def test_a_job_that_blocks_the_callers_loop_times_out(local, gate, caplog, loop_
     assert record(queue, job_id).last_error == "TimeoutError: the handler took longer than 0.5 s"
 
 
-@pytest.mark.parametrize("reader", ["_on_blocked", "frame"])
-@pytest.mark.parametrize("place", ["handler", "subtask", "callback"])
+# A time limit calls frame() only for the job that is known to block the loop, and uvloop does not
+# reveal the job of a callback.
+@pytest.mark.parametrize(
+    ("loop_kind", "place", "reader"),
+    [
+        *product(["asyncio", "uvloop"], ["handler", "subtask"], ["_on_blocked", "frame"]),
+        *product(["asyncio", "uvloop"], ["callback"], ["_on_blocked"]),
+        ("asyncio", "callback", "frame"),
+    ],
+    indirect=["loop_kind"],
+)
 def test_the_loop_may_resume_while_the_worker_reads_its_stack(
     local, gate, monkeypatch, loop_kind, place, reader
 ):
-    if (loop_kind, place, reader) == ("uvloop", "callback", "frame"):
-        pytest.skip("uvloop does not reveal the context of a running callback")
     resumed = threading.Event()
 
     def outdated_frames():
