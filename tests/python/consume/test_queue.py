@@ -310,6 +310,7 @@ def test_a_notification_wakes_only_one_consumer(
     with ExitStack() as stack:
         for number in range(5):
             stack.enter_context(Consumer(queue, f"w{number}", work=work))
+        stack.callback(go_on.set)  # or the handler's timeout would hide a failed assertion
         until_idle(seen, target, 5)
         if engine == "sqlite":
             # A commit during the notifier's first poll is seen by that poll and by the next one.
@@ -320,7 +321,8 @@ def test_a_notification_wakes_only_one_consumer(
         # The consumer that found the job woke one other, which found nothing and woke no more.
         until(lambda: len(seen.looks) == 2)
         until_idle(seen, target, 4)
-        (finder, found), (other, none) = seen.looks
+        # The claim wakes the other consumer before it returns, so either look can end first.
+        (other, none), (finder, found) = sorted(seen.looks, key=lambda look: look[1])
         assert (found, none) == (1, 0)
         assert finder != other
         go_on.set()
