@@ -76,5 +76,6 @@ def test_pg_cron_fires_each_run_once() -> None:
             connection.commit()
             until(lambda: count(store) >= 2, timeout_s=90)
             assert_each_second_once(store, at_least=2)
+            # pg_cron records the outcome of a run after the run has committed.
             query = "SELECT DISTINCT status FROM cron.job_run_details WHERE end_time IS NOT NULL"
-            assert connection.execute(query).fetchall() == [("succeeded",)]
+            assert until(lambda: connection.execute(query).fetchall()) == [("succeeded",)]
