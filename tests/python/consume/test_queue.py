@@ -252,7 +252,7 @@ def test_polling_finds_a_job_whose_notification_was_lost(
         consumer.expect(1)
         began = time.monotonic()
         seen.clear()
-        until(lambda: len(seen.looks) >= 4)
+        until(lambda: len(seen.looks) >= 5)  # the first may have started before `began`
         assert time.monotonic() - began >= 0.85
 
 

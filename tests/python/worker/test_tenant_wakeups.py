@@ -69,6 +69,8 @@ def work(store, monkeypatch):
 @pytest.mark.parametrize("base", ["q", 'é"' * 70], ids=["short", "long"])
 def test_a_tenants_job_starts_without_a_listing(store, work, monkeypatch, base):
     ignore_other_transactions(monkeypatch)
+    # Slow claims would count as a backlog, which mutes notifications and ends with a listing.
+    monkeypatch.setattr("alkstore.engines.notifier._BACKLOG_AFTER_S", LONG_S)
     jobs = []
     with work(jobs.append, base) as listings:
         for number, tenant in enumerate(["a", "b", "a", "'\\ü\n%", "x/tenant=y"]):
