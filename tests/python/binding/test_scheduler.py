@@ -292,7 +292,8 @@ def _count_in(connection: sqlite3.Connection) -> int:
 @pytest.mark.slow
 def test_the_scheduler_survives_a_server_restart(caplog: pytest.LogCaptureFixture) -> None:
     caplog.set_level(logging.INFO)
-    with Server() as server:
+    # With asynchronous commits, the crash could undo firings that the test has already counted.
+    with Server(settings={"synchronous_commit": "on"}) as server:
         alkstore.install(server.url)
         with alkstore.open(server.url) as store:
             store.schedule("s", "@every 1s", "q", 1)
