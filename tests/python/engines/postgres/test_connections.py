@@ -141,8 +141,19 @@ def test_a_producer_reconnects_after_idle_session_timeout(
 
 
 def test_a_worker_reconnects_after_idle_session_timeout(
-    pg_url: str, caplog: pytest.LogCaptureFixture
+    pg_url: str, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    failures, execute = [], pool.pg.execute
+
+    def watched(connection, call):
+        was_disconnected = has_pending_input(connection)
+        try:
+            return execute(connection, call)
+        except psycopg.Error:
+            failures.append(was_disconnected)
+            raise
+
+    monkeypatch.setattr(pool.pg, "execute", watched)
     with (
         alkstore.open(f"{pg_url}?options=-c%20idle_session_timeout%3D300") as store,
         alkstore.open(pg_url) as other,
@@ -152,11 +163,11 @@ def test_a_worker_reconnects_after_idle_session_timeout(
             time.sleep(1)
             job_id = other.queue("q").enqueue(1)
             until(lambda job_id=job_id: is_gone(other.queue("q"), job_id))
-    assert [
-        message
-        for message in caplog.messages
-        if not message.startswith("wake-up notifications failed: ")
-    ] == []
+    # A call may fail if the timeout expires after the pool has checked the connection. Rarely, that
+    # happens even before `watched` checks it.
+    assert failures.count(True) <= 1
+    others = [each for each in caplog.messages if "wake-up notifications failed: " not in each]
+    assert len(others) <= len(failures)
 
 
 def test_a_worker_keeps_its_claim_when_connections_go_half_open(
