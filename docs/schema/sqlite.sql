@@ -4832,4 +4832,4 @@ FROM (
   FROM shown f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.21.1';
+CREATE VIEW alkstore_version(version) AS SELECT '0.22.0';
