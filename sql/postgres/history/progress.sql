@@ -222,7 +222,8 @@ BEGIN
   END LOOP;
   FOR dropped IN
     DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL
-    RETURNING s.job_id, s.queue, s.result IS NOT NULL OR s.result_error IS NOT NULL AS had_result
+    -- With a negative attempt, result_error is the reason for a decline (queue/decline.sql).
+    RETURNING s.job_id, s.queue, s.attempt > 0 AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) AS had_result
   LOOP
     IF dropped.had_result THEN  -- history was turned off
       PERFORM alkstore._lose_result(dropped.job_id, (parents ->> dropped.job_id::text)::bigint, dropped.queue);

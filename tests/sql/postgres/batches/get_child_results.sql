@@ -1,6 +1,6 @@
 -- The results of a parent's children.
 BEGIN;
-SELECT plan(13);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -253,6 +253,26 @@ SELECT pg_temp.expect(
   $$ SELECT * FROM alkstore.get_child_results('p', 1) $$,
   '2|c|NULL|the result is missing: its history was deleted or turned off');
 SELECT pg_temp.verdict('[child-results] a child can report an error without history');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('h', 100);
+SELECT alkstore.enqueue(q, '0') FROM unnest(ARRAY['p', 'c', 'c', 'c', 'h']) q;
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2, 3, 4]);
+SELECT alkstore.add_children('p', 1, 'h', ARRAY[5]);
+SELECT pg_temp.expect(
+  $$ SELECT s.result FROM unnest(ARRAY['c', 'h']) q, alkstore.claim(q, 'w', 9) j,
+       alkstore.settle_batch(q, ARRAY[j.job_id], ARRAY[j.attempt], ARRAY['decline'], ARRAY['no a'], ARRAY[0]) s $$,
+  'accepted', 'accepted', 'accepted', 'accepted');
+SELECT pg_temp.expect($$ SELECT job_id FROM unnest(ARRAY['c', 'h']) q, alkstore.claim(q, 'w', 9) ORDER BY 1 $$, '2', '3', '4', '5');
+SELECT alkstore.set_progress('c', 3, 2, '1');
+SELECT alkstore.set_result('c', 4, 2, NULL, 'no history');
+SELECT alkstore.ack('c', 2, 2), alkstore.ack('c', 3, 2), alkstore.ack('c', 4, 2), alkstore.ack('h', 5, 2);
+SELECT pg_temp.expect($$ SELECT deleted FROM alkstore.purge_history('h', 0) WHERE done $$, '2');
+SELECT pg_temp.expect(
+  $$ SELECT * FROM alkstore.get_child_results('p', 1) $$,
+  '4|c|NULL|the result is missing: its history was deleted or turned off');
+SELECT pg_temp.expect($$ SELECT state, total, succeeded, cancelled FROM alkstore.batches $$, 'waiting|4|4|0');
+SELECT pg_temp.verdict('[child-results] a decline is not a result, with or without history');
 
 SELECT * FROM finish();
 ROLLBACK;

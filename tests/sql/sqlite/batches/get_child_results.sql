@@ -359,3 +359,21 @@ INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 1);
 SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
 --> 2|c|NULL|the result is missing: its history was deleted or turned off
+
+-- [child-results] a decline is not a result, with or without history
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('h', 100);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0'), ('c', '0'), ('c', '0'), ('c', '0'), ('h', '0');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+VALUES ('p', 1, 'c', 2), ('p', 1, 'c', 3), ('p', 1, 'c', 4), ('p', 1, 'h', 5);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9), ('h', 'w', 9);
+INSERT INTO alkstore_settle_batch
+VALUES ('c', 2, 1, 'decline', 'no a', 0), ('c', 3, 1, 'decline', 'no a', 0), ('c', 4, 1, 'decline', 'no a', 0), ('h', 5, 1, 'decline', 'no a', 0);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9), ('h', 'w', 9);
+INSERT INTO alkstore_set_progress(queue, job_id, attempt, progress) VALUES ('c', 3, 2, '1');
+INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error) VALUES ('c', 4, 2, NULL, 'no history');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2), ('c', 3, 2), ('c', 4, 2), ('h', 5, 2);
+INSERT INTO alkstore_purge_history(queue, older_than_s) VALUES ('h', 0);
+SELECT job_id, queue, result, result_error FROM alkstore_child_results WHERE parent_id = 1 ORDER BY job_id;
+--> 4|c|NULL|the result is missing: its history was deleted or turned off
+SELECT state, total, succeeded, cancelled FROM alkstore_batches;
+--> waiting|4|4|0
