@@ -5,7 +5,7 @@ from __future__ import annotations
 import logging
 from asyncio import CancelledError
 from collections.abc import Callable
-from contextlib import suppress
+from contextlib import closing, suppress
 from contextvars import copy_context
 from datetime import datetime
 from functools import partial
@@ -24,7 +24,7 @@ from ..calls.status import json_value
 from ..consume.claimed_job import ClaimedJob
 from ..errors import StoreClosed, Unavailable, forbids_retry
 from ..job import Fail, JobHandle, Retry, Snooze
-from ..taskcore.execution.attempts import _current_job
+from ..taskcore.execution.attempts import JobScope
 from ..taskcore.execution.results import AttemptResult
 from ..taskcore.execution.steps import Steps
 from ..worker.interrupted import JobInterrupted
@@ -87,7 +87,7 @@ class _DjangoSteps(Steps):
         run_inside(self.middleware, self._context(job), partial(self._call, job, result))
 
     def run(self, job: JobHandle[Any]) -> None:
-        token = _current_job.set(job)  # for the receivers
+        scope = JobScope(job)  # for the receivers
         try:
             super().run(job)
         except BaseException as error:
@@ -96,7 +96,7 @@ class _DjangoSteps(Steps):
         else:
             self._finish(job, None)
         finally:
-            _current_job.reset(token)
+            scope.close()
 
     def _finish(self, job: JobHandle[Any], error: BaseException | None) -> None:
         if job._is_in_test:  # the caller settles the job, in this thread
@@ -110,10 +110,10 @@ def _start(sender: type, result: TaskResult) -> None:
         send_started(sender, result)
 
 
-def _finish_in_test(*arguments: Any) -> None:
+def _finish_in_test(job: JobHandle[Any], *arguments: Any) -> None:
     # The savepoints keep a receiver's failed query from breaking the caller's transaction.
-    with savepoints(), using_lifespan_loop():
-        finish_attempt(*arguments)
+    with closing(JobScope(job)), savepoints(), using_lifespan_loop():
+        finish_attempt(job, *arguments)
 
 
 def finish_attempt(

@@ -6,14 +6,13 @@ import asyncio
 import json
 import sys
 from collections.abc import Callable
-from contextvars import Token
 from datetime import UTC, datetime
 from typing import Any, cast
 
 from ..calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ..job import JobHandle
 from ..taskcore.declarations import queue_of
-from ..taskcore.execution.attempts import _current_job, running_job
+from ..taskcore.execution.attempts import JobScope, running_job
 
 _PACKAGES = ("django.tasks", "django_tasks")
 _BACKEND_MODULES = {f"{package}.backends.immediate" for package in _PACKAGES}
@@ -33,7 +32,7 @@ def _set_progress(job: JobHandle[Any], value: Any, *, tx: object = None) -> Any:
 
 
 class _StandIn(JobHandle[Any]):
-    token: Token[JobHandle[Any]]
+    scope: JobScope
     _is_in_test = True
     ack = retry = release = fail = heartbeat = set_result = _returning(lambda: True)
     children = child_results = _returning(list)
@@ -79,9 +78,9 @@ def _started(sender: Any, task_result: Any, **_: Any) -> None:
         serial_key=getattr(task, "serial_key", None),
         _store=cast(Any, None),
     )
-    job._state.task_result, job.token = task_result, _current_job.set(job)
+    job._state.task_result, job.scope = task_result, JobScope(job)
 
 
 def _finished(task_result: Any, **_: Any) -> None:
     if isinstance(job := running_job(), _StandIn) and job._state.task_result is task_result:
-        _current_job.reset(job.token)
+        job.scope.close()

@@ -40,7 +40,7 @@ def supports_get_result(backend: Any) -> bool:
 def get_result(backend: Any, result_id: object, task: Any = None) -> TaskResult:
     """Read a result in the current transaction. It must match `task` and its tenant, if given."""
     try:
-        stored = _find(backend, result_id, getattr(task, "tenant", None))
+        stored = _find(backend, result_id, task)
     except Exception as error:
         if is_missing_privilege(error.__cause__ or error):
             error.add_note("A result includes the task's arguments, so it needs grant_viewer.")
@@ -119,7 +119,7 @@ def _result_of(stored: StoredJob, task: Any, payload: dict[str, Any]) -> TaskRes
     return result
 
 
-def _find(backend: Any, result_id: object, tenant: str | None) -> StoredJob | None:
+def _find(backend: Any, result_id: object, task: Any) -> StoredJob | None:
     stored = None
     if not any(declared_history().values()) and not (stored := stored_history(store)):
         raise _without_history("the task's queue")
@@ -129,7 +129,9 @@ def _find(backend: Any, result_id: object, tenant: str | None) -> StoredJob | No
     if status.queue is None or status.queue.startswith(RESERVED_PREFIX):
         return None
     base, found_tenant = split_tenant(status.queue)
-    if tenant not in (None, found_tenant) or (
+    tenant = getattr(task, "tenant", None)
+    finds_all = tenant is None and not getattr(task, "_is_tenantless", False)
+    if not (finds_all or tenant == found_tenant) or (
         backend.queues and not covers(backend.queues, status.queue)
     ):
         return None

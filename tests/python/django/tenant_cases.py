@@ -2,8 +2,11 @@
 
 # ruff: noqa: PT009, PT027
 
+import pickle
+from contextvars import copy_context
 from importlib import import_module
 
+from asgiref.sync import async_to_sync
 from django.db import transaction
 from django.test import TransactionTestCase, override_settings
 
@@ -12,8 +15,11 @@ from alkstore.django.checks import check_settings
 from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.tasks import continue_with, current_job, task_options
 from alkstore.django.testing import run_tasks
+from alkstore.testing import enqueued
 
 task = import_module(FrameworkTask.__module__.removesuffix(".base")).task
+signals = import_module(FrameworkTask.__module__.replace(".base", ".signals"))
+exceptions = import_module(FrameworkTask.__module__.replace(".base", ".exceptions"))
 EXPECTED = {n: ("acme", "own", None)[n // 10] for n in (*range(13), 20, 21, 22)}
 seen = {}
 
@@ -61,6 +67,15 @@ def cancelling():
     seen["cancelled"] = note.cancel(note.enqueue(0).id)
 
 
+def plain_function(): ...
+
+
+@task
+def copying():
+    seen["context"] = copy_context()
+    transaction.on_commit(lambda: note.enqueue(0))
+
+
 @task_options(name="sync", overlap=False)
 @task_options(schedule="@every 1h")
 @task
@@ -86,6 +101,60 @@ class Inheritance(TransactionTestCase):
         with transaction.atomic():
             outer.using(tenant="acme").enqueue()
         self.assertEqual(seen, EXPECTED)
+
+    def test_an_attempt_passes_on_its_tenant_until_it_ends(self):
+        def finished(task_result, **_):
+            if task_result.task.func is copying.func:
+                note.enqueue(1)
+
+        signals.task_finished.connect(finished)
+        self.addCleanup(signals.task_finished.disconnect, finished)
+        copying.using(tenant="acme").enqueue()
+        run_tasks()
+        seen.pop("context").run(note.enqueue, 2)
+        run_tasks()
+        self.assertEqual(seen, {0: "acme", 1: "acme", 2: None})
+
+    @override_settings(ALKSTORE_HISTORY=600)
+    @transaction.atomic  # otherwise a wait cannot read an in-memory database
+    def test_an_explicit_none_reads_only_jobs_without_a_tenant(self):
+        plain, acme = note.using(tenant=None).using(priority=1), note.using(tenant="acme")
+        ended = [each.enqueue(0).id for each in (plain, acme)]
+        run_tasks()
+        live = [each.after([each.prepare(0)]).enqueue(0).id for each in (plain, acme)]
+        plain.schedule("plain", "@every 1h", 0)
+        acme.schedule("acme", "@every 1h", 0)
+
+        def has_result(subject, job_id):
+            try:
+                return subject.get_result(job_id)
+            except exceptions.TaskResultDoesNotExist:
+                return False
+
+        for subject, expected in [
+            (plain, [True, False]),
+            (note.using(priority=1), [True, True]),
+            (acme.using(tenant=None), [False, True]),
+            (plain.using(tenant="acme"), [False, True]),
+        ]:
+            for at, is_found in enumerate(expected):
+                found = [
+                    has_result(subject, ended[at]),
+                    subject.get_status(ended[at]).queue,
+                    subject.wait(ended[at], timeout_s=60).queue,
+                    async_to_sync(subject.await_job)(ended[at], timeout_s=60).queue,
+                    subject.get_history(ended[at]),
+                    subject.get_job(live[at]),
+                    subject.get_progress(live[at]).total,
+                    subject.get_schedule(["plain", "acme"][at]),
+                ]
+                self.assertEqual([*map(bool, found)], [is_found] * 8)
+            self.assertEqual(subject.get_counts().ready, sum(expected))
+            self.assertEqual(len(enqueued(subject)), 2 * sum(expected))
+        self.assertEqual(plain.wait(live[1], timeout_s=0).state, "unknown")
+        # Pickle finds a function by its name, which a decorator would give to the task.
+        copy = pickle.loads(pickle.dumps(task(plain_function).using(tenant=None)))
+        self.assertEqual([bool(copy.get_job(each)) for each in live], [True, False])
 
     def test_a_job_that_can_overlap_its_periodic_task_warns(self):
         with self.assertLogs("alkstore.tasks", "WARNING") as logs:

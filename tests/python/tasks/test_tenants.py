@@ -3,6 +3,7 @@
 import asyncio
 import gc
 from contextlib import closing, contextmanager
+from dataclasses import replace
 from enum import Enum
 from uuid import UUID
 
@@ -68,6 +69,51 @@ def test_a_tenant_reaches_the_task_as_text(engine_app, tenant, text):
 def test_an_invalid_tenant_is_refused(app, tenant, message):
     with pytest.raises(InvalidName, match=message):
         declare(app)[0].using(tenant=tenant)
+
+
+@pytest.mark.parametrize("is_async", [False, True])
+def test_an_explicit_none_reads_only_jobs_without_a_tenant(installed_target, is_async):
+    with closing(App(installed_target)) as app:
+        app.history("default", keep_s=600)
+        task = app.task(lambda: 7, name="seven", keep_result=True)
+        plain, acme = task.using(tenant=None).using(priority=1), task.using(tenant="acme")
+        ended = [each.enqueue() for each in (plain, acme)]
+        drain(app)
+        live = [each.after([each.prepare()]).enqueue() for each in (plain, acme)]
+        plain.schedule("plain", "@every 1h")
+        acme.schedule("acme", "@every 1h")
+
+        async def check():
+            async def read(subject, name, *args, **options):
+                if is_async:
+                    name = "await_job" if name == "wait" else f"a{name}"
+                    return await getattr(subject, name)(*args, **options)
+                return getattr(subject, name)(*args, **options)
+
+            for subject, expected in [
+                (plain, [True, False]),
+                (task.using(priority=1), [True, True]),
+                (acme.using(tenant=None), [False, True]),
+                (plain.using(tenant="acme"), [False, True]),
+            ]:
+                for at, is_found in enumerate(expected):
+                    found = [
+                        (await read(subject, "get_status", ended[at])).result,
+                        (await read(subject, "wait", ended[at], timeout_s=60)).result,
+                        await read(subject, "get_history", ended[at]),
+                        await read(subject, "get_job", live[at]),
+                        (await read(subject, "get_progress", live[at])).total,
+                        await read(subject, "get_schedule", ["plain", "acme"][at]),
+                    ]
+                    assert [*map(bool, found)] == [is_found] * 6
+                assert (await read(subject, "get_counts")).ready == sum(expected)
+                assert len(await read(subject, "get_schedules")) == sum(expected)
+                assert len(enqueued(subject)) == 2 * sum(expected)
+            unknown = replace(task.get_status(10**6), job_id=live[1])
+            assert await read(plain, "wait", live[1], timeout_s=0) == unknown
+            assert not await read(plain, "unschedule", "acme")
+
+        asyncio.run(check())
 
 
 def test_using_changes_the_queue_and_the_tenant_independently(app):

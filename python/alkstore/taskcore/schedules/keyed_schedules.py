@@ -67,6 +67,7 @@ class KeyedSchedules:
     former_owner: str | None = None  # its schedules in `app_queues` now belong to `owner`
     app_queues: Container[str] = ()
     overlap: bool = True
+    is_tenantless: bool = False  # True hides the schedules of tenants
 
     def set(
         self, key: ScheduleKey, when: Schedule, payload: dict[str, Any], options: Mapping[str, Any]
@@ -164,7 +165,8 @@ class KeyedSchedules:
 
     def finds(self, stored: Declaration) -> bool:
         tenant = split_tenant(self.queue)[1]
-        return self.is_own(stored) and tenant in (None, split_tenant(stored.queue)[1])
+        finds_all = tenant is None and not self.is_tenantless
+        return self.is_own(stored) and (finds_all or tenant == split_tenant(stored.queue)[1])
 
     def _find(self, **filters: str) -> Script[list[tuple[Declaration, StoredSchedule]]]:
         _, found = yield from reading(self.store._calls, **filters).as_script()
