@@ -84,34 +84,35 @@ BEGIN
           _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload, _check_public_name,
           _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim, _count_backlog, _cut,
           _decline, _delete_attempts, _delete_ended_batches, _delete_statuses, _doctor_jobs, _doctor_sequences, _empty_batch,
-          _end_keyed, _end_statuses, _end_tracked, _enqueue, _enqueue_keyed, _erase_jobs, _erase_parent_queues, _erase_serial,
-          _erase_settings, _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed,
-          _forget_children, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_live_child, _has_settings, _history_s,
-          _hold_parents, _in_step, _interval_s, _is_mostly_dead, _is_of_tenant, _is_outdated, _is_unchecked, _is_within_batch,
-          _keep_predecessors, _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end, _lock_to_end, _lock_tracked,
-          _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _may_notify, _merge_task_activity, _move_to,
-          _next_planned, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_status, _opens_at, _outbox_queue,
-          _pages_read, _parent_queue_form, _pick, _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _pin_shard,
-          _place_batch, _plan, _prepare_publishing, _promote, _prune_backlog_samples, _prune_inherited_limits, _prune_locks,
-          _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted, _record_attempts,
-          _record_batches, _record_cancelled, _record_skips, _refuse_name, _rejoin, _rejoin_batches, _release, _release_lock,
-          _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read,
-          _runs_until, _sample_backlog, _save_schedule, _scan_tenants, _send_notices, _set_mark, _settled_offset, _shared_name,
-          _shorten_walk, _stop_row, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
-          _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page,
-          _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant,
-          _with_key, _write_receipt, ack, ack_batch, ack_with_results, acquire_lock, active_tenants, add_children, cancel,
-          cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_with_capacity, claim_with_key_prefetch,
-          debounce, discard, end_claims, enqueue, enqueue_batch, erase_tenant, extend_calendar, fail, find_claims,
-          fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, release, release, release_lock,
-          renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all,
-          save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload_limit, set_progress,
-          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_expired, sweep_expired, trigger_run,
-          trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _end_claims, _end_keyed, _end_statuses, _end_tracked, _enqueue, _enqueue_keyed, _erase_jobs, _erase_parent_queues,
+          _erase_serial, _erase_settings, _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues,
+          _fire, _fire_keyed, _forget_children, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_live_child,
+          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_mostly_dead, _is_of_tenant, _is_outdated,
+          _is_unchecked, _is_within_batch, _keep_predecessors, _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end,
+          _lock_to_end, _lock_tracked, _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _may_notify,
+          _merge_task_activity, _move_to, _next_planned, _notice_form, _notify, _notify_if_always, _now, _open_batch,
+          _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pick, _pick_from_mark, _pick_from_mark,
+          _pick_merged, _pick_slowly, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _prune_backlog_samples,
+          _prune_inherited_limits, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside,
+          _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_skips, _refuse_name, _rejoin,
+          _rejoin_batches, _release, _release_lock, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked,
+          _revoke_defaults, _rights, _round_ms, _rows_read, _runs_until, _sample_backlog, _save_schedule, _scan_tenants,
+          _send_notices, _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_limit, _successor,
+          _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn,
+          _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake,
+          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _with_key, _write_receipt, ack, ack_batch, ack_with_results,
+          acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
+          claim_job, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch,
+          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job,
+          get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
+          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
+          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
+          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
+          publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock, replace_job,
+          reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, save_offset, schedule,
+          set_dead_notice, set_history, set_limit, set_notify_default, set_payload_limit, set_progress, set_result,
+          set_schedule, set_shared_limit, settle_batch, subscribe, sweep_expired, sweep_expired, trigger_run, trigger_schedule,
+          trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -1097,10 +1098,10 @@ AS $$
     ('producer', '{enqueue, enqueue_batch, replace_job, debounce, add_children, child_jobs, get_batch, get_parent,
       outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
     ('application', '{enqueue, enqueue_batch, cancel, cancel_batch, get_batch, get_status, payload_limit}'::text[]),
-    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, claim_with_capacity,
-      claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired, child_jobs,
-      get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results, get_history,
-      is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
+    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
+      claim_with_capacity, claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired,
+      child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results,
+      get_history, is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
       outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job, outbox_sweep_expired, acquire_lock,
       renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset, trim_stream, check_in, check_out,
       check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
@@ -2258,7 +2259,8 @@ BEGIN
   END LOOP;
   FOR dropped IN
     DELETE FROM @alkstore@._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL
-    RETURNING s.job_id, s.queue, s.result IS NOT NULL OR s.result_error IS NOT NULL AS had_result
+    -- With a negative attempt, result_error is the reason for a decline (queue/decline.sql).
+    RETURNING s.job_id, s.queue, s.attempt > 0 AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) AS had_result
   LOOP
     IF dropped.had_result THEN  -- history was turned off
       PERFORM @alkstore@._lose_result(dropped.job_id, (parents ->> dropped.job_id::text)::bigint, dropped.queue);
@@ -11605,6 +11607,7 @@ Example:
   SELECT state, attempts, last_error FROM alkstore.get_job(''emails'', 1);';
 
 -- end_claims makes the claims of a dead worker lapse now. The next claim handles them like any others that have lapsed (promote.sql).
+-- recover_claims.sql shares the function that does the work.
 --
 -- Changes: _job.
 -- Locks: the jobs' rows in _job, in ID order, skipping locked ones.
@@ -11612,10 +11615,10 @@ Example:
 -- No index lists a worker's jobs, because every claim would pay for it. One range of the due index holds the claimed and delayed
 -- jobs of all tenants, so the cost depends neither on the ready jobs nor on the number of tenants.
 
-CREATE OR REPLACE FUNCTION @alkstore@.end_claims(queue text, worker_id text, job_id bigint DEFAULT NULL, attempt bigint DEFAULT NULL)
+CREATE OR REPLACE FUNCTION @alkstore@._end_claims(
+  queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[], with_keyed boolean)
 RETURNS bigint
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off SET jit = off
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   moment timestamptz := @alkstore@._now();
@@ -11630,24 +11633,34 @@ BEGIN
   IF job_id IS NULL THEN
     ids := ARRAY(
       SELECT j.id FROM @alkstore@._job j
-      WHERE j.queue = end_claims.queue AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id
+      WHERE j.queue = _end_claims.queue AND NOT j.ready AND j.due_at > moment AND j.worker_id = _end_claims.worker_id
       UNION ALL
       SELECT j.id FROM @alkstore@._job j
-      WHERE j.queue >= prefix AND j.queue < bound AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id);
+      WHERE j.queue >= prefix AND j.queue < bound AND NOT j.ready AND j.due_at > moment AND j.worker_id = _end_claims.worker_id);
   END IF;
   queue := @alkstore@._pin_shard(queue);
   WITH ended AS (
     UPDATE @alkstore@._job j SET claim_expires_at = deadline, due_at = moment
     WHERE j.id = ANY (ARRAY(
       SELECT c.id FROM @alkstore@._job c
-      WHERE c.id = ANY (ids) AND end_claims.queue IN (c.queue, split_part(c.queue, '/tenant=', 1))
-        AND c.worker_id = end_claims.worker_id AND c.attempts = coalesce(attempt, c.attempts) AND c.claim_expires_at >= moment
+      WHERE c.id = ANY (ids) AND _end_claims.queue IN (c.queue, split_part(c.queue, '/tenant=', 1))
+        AND c.worker_id = _end_claims.worker_id AND c.attempts = coalesce(attempt, c.attempts) AND c.claim_expires_at >= moment
+        AND (with_keyed OR c.serial_key IS NULL) AND (c.id = ANY (except_ids)) IS NOT TRUE
       ORDER BY c.id
       FOR NO KEY UPDATE SKIP LOCKED))
     RETURNING j.queue)
   SELECT coalesce(array_agg(e.queue), '{}') INTO names FROM ended e;
   PERFORM @alkstore@._wake_freed(q.name) FROM (SELECT DISTINCT unnest(names)) q (name);
   RETURN cardinality(names)::bigint;
+END $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@.end_claims(queue text, worker_id text, job_id bigint DEFAULT NULL, attempt bigint DEFAULT NULL)
+RETURNS bigint
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
+AS $$
+BEGIN
+  RETURN @alkstore@._end_claims(queue, worker_id, job_id, attempt, NULL, true);
 END $$;
 COMMENT ON FUNCTION @alkstore@.end_claims(text, text, bigint, bigint) IS
 'Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The attempts count toward
@@ -11663,6 +11676,34 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.end_claims(''emails'', ''worker-1'');';
+
+-- recover_claims is end_claims for automatic crash recovery: it leaves the jobs that must not overlap their first attempt.
+--
+-- Changes: _job.
+-- Locks: as in end_claims.sql.
+
+CREATE OR REPLACE FUNCTION @alkstore@.recover_claims(
+  queue text, worker_id text, job_id bigint DEFAULT NULL, attempt bigint DEFAULT NULL, except_ids bigint[] DEFAULT NULL)
+RETURNS bigint
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off SET jit = off
+AS $$
+BEGIN
+  RETURN @alkstore@._end_claims(queue, worker_id, job_id, attempt, except_ids, false);
+END $$;
+COMMENT ON FUNCTION @alkstore@.recover_claims(text, text, bigint, bigint, bigint[]) IS
+'Ends the claims of a dead worker as `end_claims` does, but leaves jobs with a `serial_key` to their leases. Use it for
+automatic recovery, because a statement or command of the dead worker may still be running.
+
+- `queue`, `worker_id`, `job_id`, `attempt`: as in `end_claims`.
+- `except_ids`: the IDs of further jobs to leave, such as those that held a lock.
+
+Returns the number of claims that it ended. Jobs that another transaction has locked are skipped.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.recover_claims(''emails'', ''worker-1'');';
 
 -- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
 -- outbox_cancel and outbox_sweep_expired.
@@ -11989,13 +12030,14 @@ AS $$ SELECT @alkstore@._revoke_defaults(grant_worker.role); SELECT @alkstore@._
 -- Generated by make generate: grant_worker
 COMMENT ON FUNCTION @alkstore@.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `heartbeat`,
-`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `claim_with_capacity`, `claim_with_key_prefetch`,
-`settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `get_batch`, `get_parent`,
-`get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`, `get_history`, `is_notice`,
-`active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`,
-`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`,
-`queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the owner of the schema can call this function.
+`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `recover_claims`, `claim_with_capacity`,
+`claim_with_key_prefetch`, `settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`get_batch`, `get_parent`, `get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`,
+`get_history`, `is_notice`, `active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`,
+`outbox_claim_with_key_prefetch`, `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`,
+`release_lock`, `subscribe`, `read_stream`, `last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`,
+`check_in_tasks`, and the views `child_jobs`, `queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the
+owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -12351,7 +12393,8 @@ BEGIN
       ('{0, 18, 0}', 'EXECUTE ON FUNCTION', 'debounce', '{replace_job}'),
       ('{0, 18, 0}', 'SELECT ON', '_jobs_by_notice', '{claim}'),
       ('{0, 19, 0}', 'EXECUTE ON FUNCTION', 'end_claims', '{heartbeat}'),
-      ('{0, 20, 0}', 'EXECUTE ON FUNCTION', 'ack_with_results', '{ack, ack_batch, set_result}')
+      ('{0, 20, 0}', 'EXECUTE ON FUNCTION', 'ack_with_results', '{ack, ack_batch, set_result}'),
+      ('{0, 22, 0}', 'EXECUTE ON FUNCTION', 'recover_claims', '{heartbeat, end_claims}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -1766,6 +1766,43 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._end_claims(queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[], with_keyed boolean) RETURNS bigint
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  deadline timestamptz := moment - interval '1 second';
+  prefix text := queue || '/tenant=';
+  bound text := queue || '/tenant>';
+  ids bigint[] := ARRAY[job_id];
+  names text[];
+BEGIN
+  queue := alkstore._check_name('queue', queue);
+  worker_id := alkstore._check_name('worker_id', worker_id);
+  IF job_id IS NULL THEN
+    ids := ARRAY(
+      SELECT j.id FROM alkstore._job j
+      WHERE j.queue = _end_claims.queue AND NOT j.ready AND j.due_at > moment AND j.worker_id = _end_claims.worker_id
+      UNION ALL
+      SELECT j.id FROM alkstore._job j
+      WHERE j.queue >= prefix AND j.queue < bound AND NOT j.ready AND j.due_at > moment AND j.worker_id = _end_claims.worker_id);
+  END IF;
+  queue := alkstore._pin_shard(queue);
+  WITH ended AS (
+    UPDATE alkstore._job j SET claim_expires_at = deadline, due_at = moment
+    WHERE j.id = ANY (ARRAY(
+      SELECT c.id FROM alkstore._job c
+      WHERE c.id = ANY (ids) AND _end_claims.queue IN (c.queue, split_part(c.queue, '/tenant=', 1))
+        AND c.worker_id = _end_claims.worker_id AND c.attempts = coalesce(attempt, c.attempts) AND c.claim_expires_at >= moment
+        AND (with_keyed OR c.serial_key IS NULL) AND (c.id = ANY (except_ids)) IS NOT TRUE
+      ORDER BY c.id
+      FOR NO KEY UPDATE SKIP LOCKED))
+    RETURNING j.queue)
+  SELECT coalesce(array_agg(e.queue), '{}') INTO names FROM ended e;
+  PERFORM alkstore._wake_freed(q.name) FROM (SELECT DISTINCT unnest(names)) q (name);
+  RETURN cardinality(names)::bigint;
+END $$;
+
 CREATE FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) RETURNS boolean
     LANGUAGE plpgsql
     AS $$
@@ -1821,7 +1858,8 @@ BEGIN
   END LOOP;
   FOR dropped IN
     DELETE FROM alkstore._status s WHERE s.job_id = ANY (job_ids) AND s.state IS NULL
-    RETURNING s.job_id, s.queue, s.result IS NOT NULL OR s.result_error IS NOT NULL AS had_result
+    -- With a negative attempt, result_error is the reason for a decline (queue/decline.sql).
+    RETURNING s.job_id, s.queue, s.attempt > 0 AND (s.result IS NOT NULL OR s.result_error IS NOT NULL) AS had_result
   LOOP
     IF dropped.had_result THEN  -- history was turned off
       PERFORM alkstore._lose_result(dropped.job_id, (parents ->> dropped.job_id::text)::bigint, dropped.queue);
@@ -3849,10 +3887,10 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('producer', '{enqueue, enqueue_batch, replace_job, debounce, add_children, child_jobs, get_batch, get_parent,
       outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
     ('application', '{enqueue, enqueue_batch, cancel, cancel_batch, get_batch, get_status, payload_limit}'::text[]),
-    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, claim_with_capacity,
-      claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired, child_jobs,
-      get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results, get_history,
-      is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
+    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
+      claim_with_capacity, claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired,
+      child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results,
+      get_history, is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
       outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job, outbox_sweep_expired, acquire_lock,
       renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset, trim_stream, check_in, check_out,
       check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
@@ -5715,37 +5753,8 @@ CREATE FUNCTION alkstore.end_claims(queue text, worker_id text, job_id bigint DE
     SET enable_seqscan TO 'off'
     SET jit TO 'off'
     AS $$
-DECLARE
-  moment timestamptz := alkstore._now();
-  deadline timestamptz := moment - interval '1 second';
-  prefix text := queue || '/tenant=';
-  bound text := queue || '/tenant>';
-  ids bigint[] := ARRAY[job_id];
-  names text[];
 BEGIN
-  queue := alkstore._check_name('queue', queue);
-  worker_id := alkstore._check_name('worker_id', worker_id);
-  IF job_id IS NULL THEN
-    ids := ARRAY(
-      SELECT j.id FROM alkstore._job j
-      WHERE j.queue = end_claims.queue AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id
-      UNION ALL
-      SELECT j.id FROM alkstore._job j
-      WHERE j.queue >= prefix AND j.queue < bound AND NOT j.ready AND j.due_at > moment AND j.worker_id = end_claims.worker_id);
-  END IF;
-  queue := alkstore._pin_shard(queue);
-  WITH ended AS (
-    UPDATE alkstore._job j SET claim_expires_at = deadline, due_at = moment
-    WHERE j.id = ANY (ARRAY(
-      SELECT c.id FROM alkstore._job c
-      WHERE c.id = ANY (ids) AND end_claims.queue IN (c.queue, split_part(c.queue, '/tenant=', 1))
-        AND c.worker_id = end_claims.worker_id AND c.attempts = coalesce(attempt, c.attempts) AND c.claim_expires_at >= moment
-      ORDER BY c.id
-      FOR NO KEY UPDATE SKIP LOCKED))
-    RETURNING j.queue)
-  SELECT coalesce(array_agg(e.queue), '{}') INTO names FROM ended e;
-  PERFORM alkstore._wake_freed(q.name) FROM (SELECT DISTINCT unnest(names)) q (name);
-  RETURN cardinality(names)::bigint;
+  RETURN alkstore._end_claims(queue, worker_id, job_id, attempt, NULL, true);
 END $$;
 
 COMMENT ON FUNCTION alkstore.end_claims(queue text, worker_id text, job_id bigint, attempt bigint) IS 'Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The attempts count toward
@@ -6759,13 +6768,14 @@ CREATE FUNCTION alkstore.grant_worker(role text) RETURNS void
     AS $$ SELECT alkstore._revoke_defaults(grant_worker.role); SELECT alkstore._grant(grant_worker.role, 'worker') $$;
 
 COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `heartbeat`,
-`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `claim_with_capacity`, `claim_with_key_prefetch`,
-`settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`, `get_batch`, `get_parent`,
-`get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`, `get_history`, `is_notice`,
-`active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`,
-`outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`,
-`last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`,
-`queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the owner of the schema can call this function.
+`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `recover_claims`, `claim_with_capacity`,
+`claim_with_key_prefetch`, `settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
+`get_batch`, `get_parent`, `get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`,
+`get_history`, `is_notice`, `active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`,
+`outbox_claim_with_key_prefetch`, `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`,
+`release_lock`, `subscribe`, `read_stream`, `last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`,
+`check_in_tasks`, and the views `child_jobs`, `queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the
+owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -7378,6 +7388,29 @@ Errors: AK003 invalid_option, 0A000 in a REPEATABLE READ or SERIALIZABLE transac
 
 Example:
   SELECT event_offset, payload, after FROM alkstore.read_stream(''orders'', ''billing'');';
+
+CREATE FUNCTION alkstore.recover_claims(queue text, worker_id text, job_id bigint DEFAULT NULL::bigint, attempt bigint DEFAULT NULL::bigint, except_ids bigint[] DEFAULT NULL::bigint[]) RETURNS bigint
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET enable_seqscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+BEGIN
+  RETURN alkstore._end_claims(queue, worker_id, job_id, attempt, except_ids, false);
+END $$;
+
+COMMENT ON FUNCTION alkstore.recover_claims(queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[]) IS 'Ends the claims of a dead worker as `end_claims` does, but leaves jobs with a `serial_key` to their leases. Use it for
+automatic recovery, because a statement or command of the dead worker may still be running.
+
+- `queue`, `worker_id`, `job_id`, `attempt`: as in `end_claims`.
+- `except_ids`: the IDs of further jobs to leave, such as those that held a lock.
+
+Returns the number of claims that it ended. Jobs that another transaction has locked are skipped.
+
+Errors: AK001 invalid_name.
+
+Example:
+  SELECT alkstore.recover_claims(''emails'', ''worker-1'');';
 
 CREATE FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -8944,7 +8977,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_receipt","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_receipt","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -11518,6 +11551,8 @@ REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PU
 
 REVOKE ALL ON FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._end_claims(queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[], with_keyed boolean) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_statuses(job_ids bigint[], children bigint[]) FROM PUBLIC;
@@ -11893,6 +11928,8 @@ REVOKE ALL ON FUNCTION alkstore.publish_batch(stream text, payloads anycompatibl
 REVOKE ALL ON FUNCTION alkstore.purge_history(queue text, older_than_s bigint, n bigint, OUT deleted bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.read_stream(stream text, consumer text, n bigint, after bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.recover_claims(queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.release(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 

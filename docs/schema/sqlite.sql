@@ -653,7 +653,7 @@ BEGIN
     parent_id = iif(result IS NULL AND result_error IS NULL, NULL, (SELECT c.parent_id FROM __alkstore_child c WHERE c.id = NEW.id));
   INSERT INTO __alkstore_end_child(id, outcome) VALUES ((
     SELECT id FROM __alkstore_status WHERE id = NEW.id AND state IS NULL AND NEW.state = 'succeeded'
-      AND coalesce(result, result_error) IS NOT NULL), 'lost');
+      AND result_attempt > 0 AND coalesce(result, result_error) IS NOT NULL), 'lost');
   DELETE FROM __alkstore_status WHERE id = NEW.id AND state IS NULL;
   UPDATE __alkstore_status SET result_attempt = NULL, result = NULL, result_error = NULL, parent_id = NULL
   WHERE id = NEW.id AND (NEW.state <> 'succeeded' OR result_attempt <> attempts);
@@ -2172,6 +2172,29 @@ BEGIN
   CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
   WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
     AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+  ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
+  SELECT RAISE(IGNORE) WHERE changes() = 0;
+END;
+
+CREATE VIEW alkstore_recover_claims(queue, worker_id, job_id, attempt, except_ids) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_recover_claims_call INSTEAD OF INSERT ON alkstore_recover_claims
+BEGIN
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: except_ids must be a JSON array of job IDs')
+  WHERE NEW.except_ids IS NOT NULL AND CASE
+    WHEN typeof(NEW.except_ids) <> 'text' OR NOT json_valid(NEW.except_ids) THEN 1
+    ELSE json_type(NEW.except_ids) <> 'array'
+      OR EXISTS (SELECT 1 FROM json_each(NEW.except_ids) WHERE CAST(value AS INTEGER) IS NOT +value) END;
+  INSERT INTO __alkstore_job_2 SELECT j.* FROM (
+    SELECT NEW.job_id AS id UNION ALL
+    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+  CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
+  WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
+    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+    AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NULL
+    AND NOT EXISTS (SELECT 1 FROM json_each(NEW.except_ids) e WHERE CAST(e.value AS INTEGER) = j.id)
   ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
   SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;
@@ -4335,16 +4358,17 @@ FROM json_each(
   "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
   "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
   "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock",
-  "alkstore_replace_job", "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume",
-  "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive", "alkstore_save_offset", "alkstore_schedule",
-  "alkstore_schedule_details", "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice",
-  "alkstore_set_history", "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress",
-  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
-  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
-  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
-  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
+  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
+  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
+  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
+  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
+  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
+  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
+  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
+  "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
@@ -4382,24 +4406,25 @@ FROM json_each(
   "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
   "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
   "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
-  "__alkstore_record_tasks_call", "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call",
-  "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call", "__alkstore_renew_lock_call",
-  "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
-  "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
-  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_rewrite_call",
-  "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call",
-  "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_schedule_check",
-  "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_send_notice_call",
-  "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
-  "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
-  "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
-  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail",
-  "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_skip_until_call",
-  "__alkstore_start_deleting_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
-  "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
-  "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
-  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
-  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+  "__alkstore_record_tasks_call", "__alkstore_recover_claims_call", "__alkstore_refuse_payload_call",
+  "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+  "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
+  "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
+  "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
+  "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
+  "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
+  "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
+  "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
+  "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call",
+  "__alkstore_set_progress_call", "__alkstore_set_result_call", "__alkstore_set_schedule_call",
+  "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
+  "__alkstore_settle_decline", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
+  "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
+  "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+  "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call",
+  "__alkstore_take_over_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
+  "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
+  "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name

@@ -50,7 +50,10 @@ class ClaimSteps(MachineBase):
         )
         self.claims += [job.claim for job in taken]
 
-    def end_claims(self, rng: Random) -> None:
+    def recover_claims(self, rng: Random) -> None:
+        self.end_claims(rng, [self.choose_handle(rng)[1] for _ in range(rng.choice((0, 1, 3)))])
+
+    def end_claims(self, rng: Random, except_ids: list[int] | None = None) -> None:
         queue, id, attempt = self.choose_handle(rng)
         queue, worker_id = rng.choice((queue, base_queue(queue))), rng.choice(("w1", "w1", "w2"))
         # Only a call with a job ID is sure to find a claim that the clock has made valid again.
@@ -59,13 +62,19 @@ class ClaimSteps(MachineBase):
             for job in self.model.live.values()
         )
         number = rng.choice((attempt, None))
-        self.log_step(f"end claims of {worker_id} in {queue}: job {by_id and id}, attempt {number}")
-        self.assert_agree(
-            self.model.end_claims(queue, worker_id, id if by_id else None, number),
-            lambda driver: driver.end_claims(
-                queue, worker_id, self.engine_id(driver, id) if by_id else None, number
-            ),
+        verb = "end" if except_ids is None else f"except for {except_ids}, recover"
+        self.log_step(f"{verb} claims of {worker_id} in {queue}: {by_id and id}, attempt {number}")
+
+        def call(driver: Any) -> Any:
+            arguments = queue, worker_id, self.engine_id(driver, id) if by_id else None, number
+            if except_ids is None:
+                return driver.end_claims(*arguments)
+            return driver.recover_claims(arguments, [self.engine_id(driver, i) for i in except_ids])
+
+        expected = self.model.end_claims(
+            queue, worker_id, id if by_id else None, number, except_ids
         )
+        self.assert_agree(expected, call)
 
     def avoid_own_notices(self, queue: str) -> None:
         """Keep a claim from adding a notice to its own queue, which it may or may not return."""

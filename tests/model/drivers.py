@@ -211,6 +211,10 @@ class Postgres(Driver, streams.Postgres):
         sql = "SELECT alkstore.end_claims(%s, %s, %s::bigint, %s::bigint)"
         return bool(self.run(sql, *arguments)[0][0])
 
+    def recover_claims(self, arguments: Row, except_ids: list[int]) -> bool:
+        sql = "SELECT alkstore.recover_claims(%s, %s, %s::bigint, %s::bigint, %s::bigint[])"
+        return bool(self.run(sql, *arguments, except_ids)[0][0])
+
     def cancel(self, queue: str, id: int) -> bool:
         sql = f"SELECT {self._function('cancel')}(%s, %s::bigint)"
         return bool(self.run(sql, queue, id)[0][0])
@@ -484,6 +488,10 @@ class Sqlite(Driver, streams.Sqlite):
     def end_claims(self, *arguments: Any) -> bool:
         sql = "INSERT INTO alkstore_end_claims VALUES (?, ?, ?, ?) RETURNING 1"
         return bool(self.run(sql, *arguments))
+
+    def recover_claims(self, arguments: Row, except_ids: list[int]) -> bool:
+        sql = "INSERT INTO alkstore_recover_claims VALUES (?, ?, ?, ?, ?) RETURNING 1"
+        return bool(self.run(sql, *arguments, json.dumps(except_ids)))
 
     def cancel(self, queue: str, id: int) -> bool:
         sql = f"INSERT INTO alkstore_cancel({self.kind}, job_id) VALUES (?, ?) RETURNING job_id"

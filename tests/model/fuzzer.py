@@ -42,6 +42,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "child_queue": ("'q'", "'q'", "'other'"),
     "child_id": ("8", "11", "12", "12"),
     "child_ids": ("ARRAY[12, 11, 12]", "ARRAY[12]", "ARRAY[8]", "ARRAY[]::bigint[]"),
+    "except_ids": ("NULL", "'{2, 9}'", "'[2, 9]'"),  # one syntax for each engine
     "keep_s": ("1", "2147483647", "NULL"),
     "max_delay_s": ("0", "10", "2147483647"),
     "name": ("'s'", "'l'", "'c'", "'new'"),
@@ -163,6 +164,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM),
     "claim_job": ("queue", "job_id", "worker_id"),
     "end_claims": ("queue", "worker_id", "job_id", "attempt"),
+    "recover_claims": ("queue", "worker_id", "job_id", "attempt", "except_ids"),
     "find_claims": ("queue", "instance", "request", "peek"),
     "ack": ("queue", "job_id", "attempt"),
     "release": ("queue", "job_id", "attempt", "delay_s"),

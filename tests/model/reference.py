@@ -501,12 +501,21 @@ class Model(Streams):
             self.dead_letter(job, "failed" if error is None else error)
         return job is not None
 
-    def end_claims(self, queue: str, worker_id: str, id: int | None, attempt: int | None) -> bool:
+    def end_claims(
+        self,
+        queue: str,
+        worker_id: str,
+        id: int | None,
+        attempt: int | None,
+        except_ids: list[int] | None = None,
+    ) -> bool:
+        """With `except_ids`, this is recover_claims."""
         jobs = [
             job
             for job in self.live.values()
             if covers(queue, job.queue) and job.worker_id == worker_id and self.held(*job.claim)
             if id in (None, job.id) and attempt in (None, job.attempts)
+            if except_ids is None or (job.serial_key is None and job.id not in except_ids)
         ]
         for job in jobs:
             job.claim_expires_at = self.now - 1

@@ -75,7 +75,8 @@ BEGIN
       ('debounce', '{replace_job}', 'debounce'),
       ('_jobs_by_notice', '{claim}', '_jobs_by_notice'),
       ('end_claims', '{heartbeat}', 'end_claims'),
-      ('ack_with_results', '{ack, ack_batch, set_result}', 'ack_with_results')
+      ('ack_with_results', '{ack, ack_batch, set_result}', 'ack_with_results'),
+      ('recover_claims', '{heartbeat, end_claims}', 'recover_claims')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -130,7 +130,7 @@ FROM (VALUES
   ('{claim,claim_with_capacity,claim_with_key_prefetch}', 'is_everywhere(queue)',
     format(:'visit', 'random()', 'RETURN QUERY SELECT * FROM %s; EXIT WHEN FOUND')),
   ('{find_claims}', 'is_everywhere(queue)', format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
-  ('{end_claims}', 'has_copied_settings(queue)', format(:'visit', 's', 'answer := coalesce(answer, 0) + %s')),
+  ('{end_claims,recover_claims}', 'has_copied_settings(queue)', format(:'visit', 's', 'answer := coalesce(answer, 0) + %s')),
   ('{next_due}', 'is_everywhere(queue)', format(:'visit', 's', 'answer := least(answer, %s)')),
   -- Each shard gets the whole batch, and rejects the jobs of the others.
   ('{ack_batch}', 'is_everywhere(queue)', 'answer := (SELECT sum(%s) FROM alkstore_front.job_shards(queue, job_ids) shard)'),

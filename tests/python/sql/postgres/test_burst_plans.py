@@ -27,7 +27,8 @@ EXPECTED_SCANS = {
     # Until the next ANALYZE, such a lookup can read a page for every 200 schedules.
     **{name: {"_schedule_due"} for name, sample in SAMPLES.items() if sample.roles == "scheduler"},
     # They look for claims among the queue's claimed and delayed jobs.
-    **{name: {"_job_due"} for name in ("end_claims", "set_limit", "set_shared_limit")},
+    **{name: {"_job_due"} for name in ("end_claims", "recover_claims")},
+    **{name: {"_job_due"} for name in ("set_limit", "set_shared_limit")},
     # A session occasionally checks that the sequence is ahead of all offsets.
     **{name: {"_consumer"} for name in ("publish", "publish_batch")},
     "check_in": {"_activity_pkey"},  # one check-in in a minute merges those of all workers

@@ -58,6 +58,7 @@ CASES = {
         "job_id, attempt FROM claim_job('q', 101, 'w')",
     ),
     "end_claims": ([JOBS, CLAIM], "end_claims('q', 'w')"),
+    "recover_claims": ([JOBS, CLAIM], "recover_claims('q', 'w', except_ids => '{101}')"),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
     "ack_with_results": (

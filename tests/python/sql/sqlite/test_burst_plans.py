@@ -146,7 +146,8 @@ def unanalyzed(burst: Database) -> dict[tuple[str, bool], int]:
 def test_only_known_calls_grow_with_a_burst(unanalyzed: dict[tuple[str, bool], int]) -> None:
     costly = {call for (call, _), steps in unanalyzed.items() if steps >= 4 * COPIES}
     assert {call.partition("(")[0] for call in costly} <= {
-        *("end_claims", "set_limit", "set_shared_limit"),  # read claimed and delayed jobs
+        # These read claimed and delayed jobs.
+        *("end_claims", "recover_claims", "set_limit", "set_shared_limit"),
         *("next_due", "active_tenants"),  # these views list all queues
         *("erase_tenant", "purge_history", "cancel_batch"),  # take one bounded step
     }
