@@ -20,6 +20,9 @@ class Observer(Protocol):
     def on_lock(self, job: Any, lock: Any, *, is_held: bool) -> None:
         """Note the start or the end of a lock's block."""
 
+    def on_lock_ttl(self, job: Any, name: str, owner: str, ttl_s: int) -> None:
+        """Note that a lock could outlast a crash by `ttl_s`, which is 0 once it is not held."""
+
     def on_wait(self, job: Any, awaited: AwaitedJob) -> None:
         """Note that a wait continues. This is called about once a second."""
 

@@ -10,6 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store, StoreClosed, Worker
+from alkstore.worker import dispatcher
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     LONG_S,
@@ -52,6 +53,89 @@ def test_graceful_shutdown_finishes_running_jobs_and_releases_the_rest(
     # The prefetched jobs have not used an attempt.
     assert count(store, engine, "attempts <> released") == 0
     assert count(store, engine, "retry_error IS NOT NULL") == 0
+
+
+def lease_s(queue: alkstore.Queue, job_id: int) -> float:
+    return record(queue, job_id).claim_expires_at.timestamp() - time.time()
+
+
+def test_a_shutdown_shortens_the_leases_of_jobs_without_a_serial_key_or_lock(
+    store: Store, gate: Gate
+) -> None:
+    queue = store.queue("q", visibility_timeout_s=3000)
+    keyed, locking = queue.enqueue("keyed", serial_key="k"), queue.enqueue("locks")
+    plain, brief = queue.enqueue("plain"), store.queue("q", visibility_timeout_s=100).enqueue(0)
+    may_unlock, may_lock = threading.Event(), threading.Event()
+
+    def handle(job: JobHandle) -> None:
+        if job.id == locking:
+            with store.lock("first", ttl_s=600):
+                gate.begun.append(0)
+                may_unlock.wait(LONG_S)
+            may_lock.wait(LONG_S)
+            store.acquire_lock("second", "me", ttl_s=600)
+        gate(job)
+
+    with running(store, {"q": handle}, concurrency=4, drain_s=200) as worker:
+        until(lambda: len(gate.begun) == 4)
+        worker.stop.set()
+        until(lambda: lease_s(queue, plain) <= 211)
+        assert lease_s(queue, plain) > 101 > lease_s(queue, brief)
+        assert min(lease_s(queue, keyed), lease_s(queue, locking)) > 2000
+        may_unlock.set()
+        until(lambda: lease_s(queue, locking) <= 211)
+        may_lock.set()
+        until(lambda: lease_s(queue, locking) > 2000)
+        gate.open()
+    assert is_gone(queue, keyed, locking, plain, brief)
+
+
+@pytest.mark.slow
+def test_later_heartbeats_keep_a_lease_short(store: Store, gate: Gate) -> None:
+    queue = store.queue("q")
+    job_id, calls = queue.enqueue(1), []
+    with pytest.MonkeyPatch.context() as patch:
+        set_leases = store._calls.set_leases
+        patch.setattr(dispatcher, "_CANCEL_CHECK_S", 0.01)
+        patch.setattr(store._calls, "set_leases", lambda *a: calls.append(a) or set_leases(*a))
+        with running(store, {"q": gate}, drain_s=100, stop_cancelled=True) as worker:
+            until(lambda: gate.begun)
+            worker.stop.set()
+            until(lambda: len(calls) > 3)
+            assert lease_s(queue, job_id) <= 111
+            gate.open()
+    assert is_gone(queue, job_id)
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_a_locked_job_does_not_delay_the_shorter_leases_of_others(store: Store, gate: Gate) -> None:
+    queue = store.queue("q")
+    locked, other = queue.enqueue_batch([1, 2])
+    with running(store, {"q": gate}, concurrency=2, drain_s=100) as worker:
+        until(lambda: len(gate.begun) == 2)
+        with store.transaction() as tx:
+            tx.connection.execute("SELECT alkstore.heartbeat('q', %s, 1)", [locked])
+            worker.stop.set()
+            until(lambda: lease_s(queue, other) <= 111)
+        until(lambda: lease_s(queue, locked) <= 111)
+        gate.open()
+
+
+def test_an_abandoned_job_is_released_until_its_lock_has_expired(store: Store, gate: Gate) -> None:
+    queue = store.queue("q")
+    job_id = queue.enqueue(1)
+
+    def handle(job: JobHandle) -> None:
+        with store.lock("index", ttl_s=600):
+            gate(job)
+
+    with running(store, {"q": handle}, drain_s=0):
+        until(lambda: gate.begun)
+    job = record(queue, job_id)
+    assert (job.condition, job.released) == ("delayed", 1)
+    assert 500 < job.run_at.timestamp() - time.time() <= 603
+    gate.open()
+    until(lambda: not handlers_alive())
 
 
 @pytest.mark.slow
