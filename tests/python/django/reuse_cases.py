@@ -2,11 +2,15 @@
 
 import asyncio
 import os
+import shutil
 import sqlite3
+import subprocess
+import sys
 import unittest
 from contextlib import closing, contextmanager, suppress
 from itertools import count
 from pathlib import Path
+from unittest.mock import patch
 from wsgiref.util import setup_testing_defaults
 
 import django
@@ -77,7 +81,7 @@ class Requests(unittest.TestCase):
         assert set(enqueued(store, "q")) == {False}
 
 
-class Reuse(unittest.TestCase):
+class WithFile(unittest.TestCase):
     def setUp(self):
         self.name = self.new_file()
 
@@ -103,6 +107,8 @@ class Reuse(unittest.TestCase):
         with self.request(**changes) as wrapper:
             return wrapper.connection
 
+
+class Reuse(WithFile):
     def test_settings_that_allow_reuse(self):
         class Custom(sqlite3.Connection):
             pass
@@ -176,6 +182,13 @@ class Reuse(unittest.TestCase):
         assert self.driver() is driver
         assert driver.execute("SELECT * FROM t").fetchall() == []
 
+    def test_a_persistent_connection_keeps_its_open_cursors(self):
+        for changes in ({"CONN_MAX_AGE": 600}, {"CONN_MAX_AGE": None, "NAME": "new.db"}):
+            with self.request(**changes) as wrapper:
+                cursor = wrapper.cursor().execute("VALUES (1), (2)")
+            assert self.driver(**changes) is not wrapper.connection
+            assert cursor.fetchall() == [(1,), (2,)]
+
     def test_a_replaced_or_deleted_file_is_opened_again(self):
         self.driver().execute("DELETE FROM t")
         Path(self.new_file()).replace(self.name)
@@ -213,6 +226,86 @@ class Reuse(unittest.TestCase):
                 os._exit(not is_right)
         assert os.waitpid(child, 0)[1] == 0
         assert self.driver() is busy
+
+
+@unittest.skipUnless(sys.platform == "linux", "elsewhere, a copy is harmless or nothing is reused")
+class Copies(WithFile):
+    """Closing a copy's source releases all locks that SQLite has on it in this process."""
+
+    def setUp(self):
+        super().setUp()
+        self.elsewhere("PRAGMA journal_mode = WAL")
+
+    def elsewhere(self, sql, then="db.close()"):
+        """Run a statement in another process, and return its first value."""
+        program = (
+            f"import os, sqlite3; db = sqlite3.connect({self.name!r}, isolation_level=None); "
+            f"print(*db.execute({sql!r}).fetchone() or (), flush=True); {then}"
+        )
+        return subprocess.check_output([sys.executable, "-Sc", program], text=True).strip()
+
+    def copy(self, suffix=""):
+        shutil.copy(self.name + suffix, "copy")
+
+    def assert_commits_are_shared(self):
+        with self.request() as wrapper:
+            [(count,)] = wrapper.connection.execute("SELECT count(*) FROM t")
+            wrapper.connection.execute("INSERT INTO t VALUES ('d')")
+        assert self.elsewhere("SELECT count(*) FROM t") == str(count + 1)
+        return count
+
+    def test_a_copy_while_the_connection_is_idle(self):
+        os.symlink(self.name, "link.db")
+        driver = self.driver(NAME="link.db")
+        self.copy()
+        self.elsewhere("DELETE FROM t")
+        self.elsewhere("INSERT INTO t VALUES ('a')", then="os._exit(0)")
+        assert self.driver(NAME="link.db") is driver
+        assert self.assert_commits_are_shared() == 1
+
+    def test_a_copy_during_overlapping_requests(self):
+        with self.request():
+            self.copy()
+            self.elsewhere("SELECT count(*) FROM t")  # deletes the -wal and -shm files
+            self.elsewhere("SELECT count(*) FROM t", then="os._exit(0)")  # leaves new ones
+            self.driver()  # shares the deleted -shm file with the first connection
+        self.elsewhere("DELETE FROM t")
+        assert self.assert_commits_are_shared() == 0
+        assert self.driver() is self.driver()
+
+    def test_a_copy_of_the_index_does_not_let_another_process_truncate_it(self):
+        self.driver()
+        os.truncate(index := f"{self.name}-shm", 65536)  # as after a large transaction
+        self.copy("-shm")
+        self.elsewhere("SELECT count(*) FROM t")
+        assert os.path.getsize(index) == 65536
+
+    def test_the_locks_last_until_the_last_connection_is_closed(self):
+        with self.request() as wrapper:
+            self.driver()
+        self.driver().execute("DELETE FROM t")
+        wrapper.ensure_connection()
+        self.wrapper().close()
+        if (child := os.fork()) == 0:
+            try:
+                wrapper.close()
+            finally:
+                os._exit(0)
+        os.waitpid(child, 0)
+        self.copy()
+        self.elsewhere("SELECT count(*) FROM t")
+        assert os.path.exists(f"{self.name}-wal")
+        wrapper.close()
+        assert not os.path.exists(f"{self.name}-wal")
+
+    def test_a_command_can_leave_wal_mode(self):
+        cursor = self.wrapper().cursor()
+        assert cursor.execute("PRAGMA journal_mode = DELETE").fetchall() == [("delete",)]
+
+    def test_nothing_is_reused_without_such_locks(self):
+        with patch("alkstore.django.sqlite3.pool.CAN_KEEP_LOCKS", False):
+            assert is_closed(self.driver())
+            assert not is_closed(self.driver(CONN_MAX_AGE=600))
 
 
 if __name__ == "__main__":
