@@ -5,9 +5,11 @@ import signal
 import socket
 import time
 from http.client import HTTPConnection
+from types import SimpleNamespace
 
 import pytest
 
+from alkstore.worker import state
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
@@ -102,6 +104,39 @@ def test_a_stuck_worker_is_unhealthy_and_doctor_names_it(project, task, reason):
     (project.directory / "unblock").touch()
     until(lambda: get("/healthz") == (200, "ok"))
     until(lambda: execute(project.store, query) == [])
+
+
+@pytest.mark.slow
+def test_a_stalled_worker_is_healthy_but_not_ready(pg_project):
+    stalling = (
+        'vars(sys.modules["alkstore.worker.state"]).update(_STALL_S=1.5, _STALL_REPORTED_S=0)'
+    )
+    _, get = start(pg_project, source=PATIENT + stalling)
+    pg_project.enqueue("block_dispatcher", "unblock")
+    until(lambda: get("/readyz") == (503, "the dispatcher has stalled"), 30)
+    assert get("/healthz") == (200, "ok")
+
+
+def test_a_stall_is_reported_until_the_rounds_have_been_short_for_a_while(monkeypatch):
+    clock = SimpleNamespace(now=0, monotonic=lambda: clock.now)
+    monkeypatch.setattr(state, "time", clock)
+    health = state.Health()
+
+    def run_rounds(*lengths_s):
+        """Return what a check in each second of these rounds finds."""
+        found = []
+        for length_s in lengths_s:
+            health.start_round()
+            for _ in range(length_s):
+                clock.now += 1
+                found.append(health.has_stalled())
+        return found
+
+    clock.now += 100  # a slow startup
+    assert not health.has_stalled()
+    assert run_rounds(1, 5, 5, 10, 1) == 22 * [False]
+    assert run_rounds(30, 0, 30, 1, 1, 30) == 10 * [False] + 82 * [True]
+    assert run_rounds(*40 * [1]) == 29 * [True] + 11 * [False]
 
 
 def test_a_worker_that_is_shutting_down_is_healthy_but_not_ready(project):
