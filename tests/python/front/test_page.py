@@ -34,7 +34,7 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     for host, url in hosts.items():
         page = page.replace(f"host={host} dbname=jobs", make_conninfo(url, sslmode="disable"))
     configure_shards, tenants, notices, add_shard, grow, *rest = blocks(page, "sql")
-    move_tenant, routers, spread, produce, move = rest
+    move_tenant, _, routers, spread, produce, move = rest  # test_hanging_shard.py runs the second
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
