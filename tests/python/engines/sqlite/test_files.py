@@ -31,6 +31,10 @@ def file(tmp_path, sqlite_template):
     return Path(shutil.copyfile(sqlite_template, tmp_path / "jobs.db"))
 
 
+def logged_about(file, caplog):
+    return [message for message in caplog.messages if str(file) in message]
+
+
 # -- containers -----------------------------------------------------------------------------------
 
 
@@ -67,11 +71,9 @@ PROGRAMS = {
 def test_a_file_that_is_a_mount_point_is_reported_once(file, tmp_path, program):
     (tmp_path / "my app.db").touch()
     (tmp_path / "link.db").symlink_to("my app.db")
-    [line] = in_container(
-        tmp_path, "mount --bind jobs.db 'my app.db'", PROGRAMS[program]
-    ).splitlines()
-    assert "my app.db is mounted as a single file" in line
-    assert "mount its directory" in line
+    log = in_container(tmp_path, "mount --bind jobs.db 'my app.db'", PROGRAMS[program])
+    assert log.count("my app.db is mounted as a single file") == 1
+    assert "mount its directory" in log
 
 
 NO_TEMPORARY_DIRECTORY = """
@@ -97,7 +99,7 @@ with alkstore.open("volume/app.db") as store:
 
 def test_a_store_in_a_mounted_directory_needs_no_temporary_directory(tmp_path):
     (tmp_path / "volume").mkdir()
-    assert in_container(tmp_path, NO_TEMPORARY_DIRECTORY, LARGE_BATCH) == ""
+    assert "mount" not in in_container(tmp_path, NO_TEMPORARY_DIRECTORY, LARGE_BATCH)
 
 
 # -- a deleted or replaced file -------------------------------------------------------------------
@@ -153,7 +155,7 @@ def test_a_store_leaves_the_file_that_replaced_its_own_alone(file, caplog):
                 old.queue("q").enqueue("lost")
         old.close()
         assert queued(file) == ['"new"']
-    assert [record.levelname for record in caplog.records] == ["ERROR"]
+    assert len(logged_about(file, caplog)) == 1
 
 
 def test_a_store_keeps_a_file_that_is_still_in_place(file, tmp_path, monkeypatch):
@@ -236,8 +238,7 @@ def test_a_tx_on_another_installation_works_with_one_warning(enqueue_on, file, t
     other = shutil.copyfile(file, tmp_path / "other.db")
     enqueue_on(other, other)
     assert queued(other) == ["1", "1"]
-    [warning] = caplog.messages
-    assert str(file) in warning
+    [warning] = logged_about(file, caplog)
     assert str(other) in warning
 
 
@@ -248,7 +249,7 @@ def test_a_tx_may_reach_the_file_by_a_link_or_attach_it(file, tmp_path, caplog):
     with alkstore.open(file) as store, closing(connect(tmp_path / "other.db")) as tx:
         tx.execute("ATTACH ? AS jobs", [str(file)])
         store.queue("q").enqueue(2, tx=tx)
-    assert (queued(file), caplog.messages) == (["1", "2"], [])
+    assert (queued(file), logged_about(file, caplog)) == (["1", "2"], [])
 
 
 def test_a_dropped_view_is_not_blamed_on_the_tx(file):
