@@ -111,7 +111,7 @@ def test_with_pgbouncer_the_jobs_of_the_healthy_shard_run(
             hanging.enqueue("lost")
         until(lambda: "shard 1 is unreachable" in caplog.text)
         ids = [healthy.enqueue(n) for n in range(20)]
-        until(lambda: not rows(shards[0], f"SELECT FROM alkstore.jobs WHERE queue = '{HEALTHY}'"))
+        until(lambda: not rows(shards[0], f"SELECT 1 FROM alkstore.jobs WHERE queue = '{HEALTHY}'"))
         assert sorted(job.id for job in ran) == ids
 
 
