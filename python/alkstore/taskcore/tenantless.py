@@ -19,23 +19,28 @@ class TenantlessQueue(Queue[Tx]):
 
     @call_method
     def get_job(self, job_id: int, *, tx: Tx | None = None) -> Call[JobRecord | None]:
-        call: Call[JobRecord | None] = unwrap(Queue.get_job)(self, job_id, tx=tx)
+        call: Call[JobRecord | None] = self._with_tenants("get_job", job_id, tx)
         return call.then(lambda job: job if job and job.queue == self.name else None)
 
     @call_method
     def get_history(self, job_id: int, *, tx: Tx | None = None) -> Call[list[Attempt]]:
-        call: Call[list[Attempt]] = unwrap(Queue.get_history)(self, job_id, tx=tx)
+        call: Call[list[Attempt]] = self._with_tenants("get_history", job_id, tx)
         return call.then(lambda attempts: [each for each in attempts if each.queue == self.name])
 
     @call_method
     def get_status(self, job_id: int, *, tx: Tx | None = None) -> Call[Status[Any]]:
-        call: Call[Status[Any]] = unwrap(Queue.get_status)(self, job_id, tx=tx)
+        call: Call[Status[Any]] = self._with_tenants("get_status", job_id, tx)
         return call.then(lambda found: found if found.queue == self.name else _unknown(found))
 
     @call_method
     def get_counts(self, *, tx: Tx | None = None) -> Call[Counts]:
         call = self._calls.queue_rows("queue_stats", Counts._fields, self.name)
         return call.then(lambda rows: Counts(*rows[0]) if rows else Counts()).within(tx)
+
+    def _with_tenants(self, method: str, job_id: int, tx: Tx | None) -> Call[Any]:
+        """Describe the call of a `Queue` method, without executing it."""
+        call: Call[Any] = unwrap(getattr(Queue, method))(self, job_id, tx=tx)
+        return call
 
     def _progress(self, job_id: int) -> Call[Progress]:
         call = self._calls.get_batch(self.name, integer("job_id", job_id))

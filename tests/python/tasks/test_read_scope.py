@@ -35,8 +35,9 @@ def test_a_read_covers_all_tenants_unless_it_names_one(engine_app, tenant):
     owner = step.using(tenant=tenant)
     job_id, queue = owner.enqueue(), engine_app.store.queue(owner.queue)
     queue.claim_one("w").fail("no")
+    assert reads(step, job_id) == [owner.queue] * 8
     for name in (None, "a", "a/tenant=é", "A"):
-        expected = owner.queue if name in (None, tenant) else None
+        expected = owner.queue if name == tenant else None
         assert reads(step.using(tenant=name), job_id) == [expected] * 8
     for name in ("q", "Q_", "q%"):
         assert reads(step.using(queue=name), job_id) == [None] * 8
@@ -58,11 +59,13 @@ def test_a_batch_is_found_from_any_queue_but_not_by_another_tenant(engine_app, t
     step = declare(engine_app)
     job_id = step.using(tenant=tenant).after([step.prepare(), step.prepare()]).enqueue()
     for queue in (step.queue, "other"):
+        assert step.using(queue=queue).get_progress(job_id).remaining == 2
         for name in (None, "a", "b"):
-            reader, expected = step.using(queue=queue, tenant=name), 2 * (name in (None, tenant))
+            reader, expected = step.using(queue=queue, tenant=name), 2 * (name == tenant)
             assert reader.get_progress(job_id).remaining == expected
             assert asyncio.run(reader.aget_progress(job_id)).remaining == expected
-            assert len(engine_app.store.queue(reader.queue).get_children(job_id)) == expected
+            children = engine_app.store.queue(reader.queue).get_children(job_id)
+            assert len(children) == 2 * (name in (None, tenant))
 
 
 def test_reads_see_a_tenants_job_in_the_callers_transaction(engine_app):
