@@ -5,7 +5,7 @@ from __future__ import annotations
 from inspect import unwrap
 from typing import Any
 
-from ..calls import Call
+from ..calls import Call, views
 from ..calls.arguments import integer, split_tenant
 from ..calls.methods import call_method
 from ..calls.status import STATUS_COLUMNS, Counts, Status, to_status
@@ -34,7 +34,7 @@ class TenantlessQueue(Queue[Tx]):
 
     @call_method
     def get_counts(self, *, tx: Tx | None = None) -> Call[Counts]:
-        call = self._calls.queue_rows("queue_stats", Counts._fields, self.name)
+        call = views.queue_rows(self._calls, "queue_stats", Counts._fields, self.name)
         return call.then(lambda rows: Counts(*rows[0]) if rows else Counts()).within(tx)
 
     def _with_tenants(self, method: str, job_id: int, tx: Tx | None) -> Call[Any]:
