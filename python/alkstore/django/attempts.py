@@ -135,7 +135,7 @@ def finish_attempt(
     has_receivers = has_finished_receivers(sender)
     if state.result_text and (job._result is None or job._result.late_error):
         overwrite(result, _return_value=json_value(state.result_text))
-    if error is not None or has_receivers or job._settled_by or job._was_rejected:
+    if error is not None or has_receivers or job._has_ended:
         outcome = outcome or _own_outcome(job, error, has_receivers)
     if outcome is None or outcome.call == "ack":
         with suppress(Exception):  # receivers also get a value that is not valid JSON
@@ -206,7 +206,7 @@ def _own_outcome(job: JobHandle[Any], error: BaseException | None, sends: bool) 
         with suppress(Exception):  # the worker sends the outcome again, and logs any error
             _send(job, outcome)
             return outcome
-    if error is None and (job._settled_by or job._was_rejected):
+    if error is None and job._has_ended:
         outcome.conclude(is_accepted=False)
     return outcome
 
@@ -221,13 +221,13 @@ def _send(job: JobHandle[Any], outcome: Outcome) -> None:
         outcome.conclude(is_accepted=False)
     except Exception as error:
         state.is_sent = False
-        if isinstance(error, Unavailable) and not (job._settled_by or job._was_rejected):
+        if isinstance(error, Unavailable) and not job._has_ended:
             job._record_settled(outcome.call, True)  # only the reply may have been lost
         raise
     finally:
         state.is_timed = was_timed
     job._record_settled(outcome.call, not outcome.is_lost)
-    object.__setattr__(job, "_result", None)
+    job._set_unsent_result(None)
 
 
 def _gets_notice(job: JobHandle[Any]) -> bool:

@@ -104,7 +104,7 @@ class AttemptResult:
         self._value = None  # the job may wait a long time for its ack
         if job._settled_by == "ack" and encoded != earlier:
             _, late_error = self._failure(_TOO_LATE)
-        object.__setattr__(job, "_result", Result(*encoded, late_error))
+        job._set_unsent_result(Result(*encoded, late_error))
 
     def _failure(self, reason: str) -> tuple[None, str | None]:
         log.log(self._failure_level(), "%s: %s", self._label, reason)
