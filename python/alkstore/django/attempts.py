@@ -42,7 +42,7 @@ from .declarations import declared_middleware
 from .execution import backend_class, call_task, default_locale, running_result
 from .framework import TaskError, TaskResult, TaskResultStatus, normalize_json
 from .history import covers
-from .inline import savepoints
+from .inline import results_without_worker, savepoints
 from .job_store import join_transactions
 from .lifespans import using_lifespan_loop
 from .middleware import run_inside
@@ -73,7 +73,7 @@ class _DjangoSteps(Steps):
     def __init__(self, task: Any, job: JobHandle[Any], function: Callable[..., Any]) -> None:
         self._result = running_result(task, job, timezone.now())
         if job._is_in_test:
-            job._state.task_result = self._result
+            results_without_worker[job._state] = self._result
         super().__init__(
             getattr(task, "stored_name", None) or job.payload[TASK_KEY],
             partial(call_task, task, function, self._result),

@@ -33,6 +33,7 @@ def _set_progress(job: JobHandle[Any], value: Any, *, tx: object = None) -> Any:
 
 class _StandIn(JobHandle[Any]):
     scope: JobScope
+    task_result: Any
     _is_in_test = True
     ack = retry = release = fail = heartbeat = set_result = _returning(lambda: True)
     children = child_results = _returning(list)
@@ -78,9 +79,9 @@ def _started(sender: Any, task_result: Any, **_: Any) -> None:
         serial_key=getattr(task, "serial_key", None),
         _store=cast(Any, None),
     )
-    job._state.task_result, job.scope = task_result, JobScope(job)
+    job.task_result, job.scope = task_result, JobScope(job)
 
 
 def _finished(task_result: Any, **_: Any) -> None:
-    if isinstance(job := running_job(), _StandIn) and job._state.task_result is task_result:
+    if isinstance(job := running_job(), _StandIn) and job.task_result is task_result:
         job.scope.close()

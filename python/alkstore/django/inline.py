@@ -8,12 +8,13 @@ from contextlib import ExitStack, contextmanager
 from functools import cache, partial
 from types import SimpleNamespace
 from typing import Any, NamedTuple
+from weakref import WeakKeyDictionary
 
 from asgiref.sync import sync_to_async
 from django.db import DatabaseError, connections, transaction
 
 from ..calls import Operation
-from ..job import JobHandle, Retry
+from ..job import AttemptState, JobHandle, Retry
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks
@@ -24,6 +25,9 @@ from .connections import check_task_writes, overwrite
 from .database import DjangoStore, alias
 from .declarations import import_tasks_modules
 from .lifespans import project_lifespan
+
+# The TaskResult of each attempt that runs inline or in a test.
+results_without_worker: WeakKeyDictionary[AttemptState, Any] = WeakKeyDictionary()
 
 _OUTCOME = (
     "status",
@@ -67,7 +71,7 @@ class BackendRunner(NamedTuple):
         """Django's store is always in the connection's transaction, so it needs no `tx`."""
         attempts = self.inline.run_now([job for job, _ in jobs.values()], raises=self.raises)
         for job_id, (_, result) in jobs.items():
-            last = job._state.task_result if (job := attempts.get(job_id)) else None
+            last = results_without_worker.get(job._state) if (job := attempts.get(job_id)) else None
             if last is not None and last.is_finished:
                 overwrite(result, **{name: getattr(last, name) for name in _OUTCOME})
 
