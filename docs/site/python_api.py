@@ -53,7 +53,9 @@ def members(cls: type) -> list[Member]:
 
 @cache
 def _own_members(cls: type) -> list[Member]:
-    lines, tree = _source(cls.__module__)
+    # A class that has moved can keep its `__module__`.
+    module, _ = _imported_from(cls.__module__, cls.__name__) or (cls.__module__, "")
+    lines, tree = _source(module)
     (node,) = (n for n in tree.body if isinstance(n, ast.ClassDef) and n.name == cls.__name__)
     found = [Member(n, cls, doc, None, kind) for n, kind, doc in _variables(node.body, lines)]
     for function in node.body:
@@ -85,14 +87,19 @@ def variable_doc(module: str, name: str) -> str:
     for found, _, doc in _variables(tree.body, lines):
         if found == name:
             return doc
-    for node in ast.walk(tree):
+    found_in = _imported_from(module, name)
+    return variable_doc(*found_in) if found_in else ""
+
+
+def _imported_from(module: str, name: str) -> tuple[str, str] | None:
+    """The module from which `module` imports `name`, and the name that it has there."""
+    for node in ast.walk(_source(module)[1]):
         if isinstance(node, ast.ImportFrom) and node.level:
             for alias in node.names:
                 if (alias.asname or alias.name) == name:
                     relative = "." * node.level + (node.module or "")
-                    source = resolve_name(relative, import_module(module).__package__)
-                    return variable_doc(source, alias.name)
-    return ""
+                    return resolve_name(relative, import_module(module).__package__), alias.name
+    return None
 
 
 @cache

@@ -23,7 +23,8 @@ from ..calls.reserved import TASK_KEY
 from ..calls.status import json_value
 from ..consume.claimed_job import ClaimedJob
 from ..errors import StoreClosed, Unavailable, forbids_retry
-from ..job import Fail, JobHandle, Retry, Snooze
+from ..handler_exceptions import Fail, Retry, Snooze
+from ..job import JobHandle
 from ..taskcore.execution.attempts import JobScope
 from ..taskcore.execution.results import AttemptResult
 from ..taskcore.execution.steps import Steps

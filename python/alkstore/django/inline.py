@@ -14,7 +14,8 @@ from asgiref.sync import sync_to_async
 from django.db import DatabaseError, connections, transaction
 
 from ..calls import Operation
-from ..job import AttemptState, JobHandle, Retry
+from ..handler_exceptions import Retry
+from ..job import AttemptState, JobHandle
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.routing import TIMER_ROUTE
 from ..taskcore.inline import Inline, Tasks

@@ -9,7 +9,7 @@ from typing import Any
 from ..calls.arguments import short_repr, split_tenant
 from ..calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
 from ..errors import is_missing_privilege
-from ..job import Fail
+from ..handler_exceptions import Fail
 from ..taskcore.execution.attempts import name_in
 from . import store
 from .connections import overwrite

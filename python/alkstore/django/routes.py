@@ -16,7 +16,8 @@ from django.db import connections
 from ..calls.arguments import seconds
 from ..calls.reserved import SIGNAL_QUEUE
 from ..engines.adapters import SQLITE
-from ..job import JobHandle, is_async
+from ..handler_checks import is_async
+from ..job import JobHandle
 from ..taskcore.deploy.settings import QueueSettings
 from ..taskcore.execution.dead_jobs import hook_function
 from ..taskcore.execution.middleware import is_async_middleware

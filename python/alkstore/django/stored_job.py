@@ -6,7 +6,8 @@ from datetime import datetime
 from typing import Any, NamedTuple
 
 from ..calls.status import Status
-from ..job import Attempt, JobRecord
+from ..job import JobRecord
+from ..results import Attempt
 from . import store
 
 _MAX_READS = 5  # a job that keeps snoozing may never stand still

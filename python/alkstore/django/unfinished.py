@@ -12,7 +12,8 @@ from typing import Any
 
 from django.db import connections
 
-from ..job import Fail, JobHandle
+from ..handler_exceptions import Fail
+from ..job import JobHandle
 from ..taskcore.declarations import call_signature
 from ..taskcore.execution.dead_jobs import HOOK_NAME, DeadJob, read_dead_job
 from ..taskcore.execution.steps import Steps

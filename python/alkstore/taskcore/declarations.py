@@ -25,7 +25,7 @@ from ..calls.arguments import (
 )
 from ..calls.reserved import NOTICE_TENANT, SHARED_LIMIT_PREFIX
 from ..errors import InvalidName, InvalidOption
-from ..job import Limit
+from ..results import Limit
 
 # The arguments of Store.queue.
 QUEUE_ARGUMENTS = (

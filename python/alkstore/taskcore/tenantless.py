@@ -10,8 +10,9 @@ from ..calls.arguments import integer, split_tenant
 from ..calls.methods import call_method
 from ..calls.status import STATUS_COLUMNS, Counts, Status, to_status
 from ..calls.transaction import Tx
-from ..job import Attempt, JobRecord, Progress, to_progress
+from ..job import JobRecord
 from ..queue import Queue
+from ..results import Attempt, Progress, to_progress
 
 
 class TenantlessQueue(Queue[Tx]):

@@ -5,7 +5,8 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 
-from ...job import JobHandle, Limit
+from ...job import JobHandle
+from ...results import Limit
 from ...store import Store
 from ...worker import Route
 from ...worker.lifespan import Lifespan

@@ -21,7 +21,9 @@ from ...calls.reserved import (
 )
 from ...calls.rows import to_datetime
 from ...errors import InvalidName, InvalidOption, InvalidPayload
-from ...job import Fail, JobHandle, JobRecord, validate_handler
+from ...handler_checks import validate_handler
+from ...handler_exceptions import Fail
+from ...job import JobHandle, JobRecord
 from ..declarations import call_signature
 from .attempts import log, missing_handler, name_in, running_job
 

@@ -1,0 +1,120 @@
+"""The named tuples that calls return. Timestamps from the database are in UTC."""
+
+from __future__ import annotations
+
+from collections.abc import Sequence
+from datetime import datetime
+from typing import Any, Literal, NamedTuple
+
+from .calls.rows import decode_payload
+
+
+class Swept(NamedTuple):
+    """The result of `Queue.sweep_expired()`, as a named tuple."""
+
+    expired: int
+    """The number of expired jobs that were moved to the dead-letter queue."""
+    pruned: int
+    """The number of dead jobs and history records that were deleted after their retention."""
+
+
+class Limit(NamedTuple):
+    """The limits of a queue, as returned by `Queue.get_limit()`, as a named tuple."""
+
+    concurrency: int | None
+    """The maximum number of jobs that are claimed at one time, or None."""
+    rate: int | None
+    """The maximum number of jobs that are claimed in `per_s` seconds, or None."""
+    per_s: int | None
+    """The period of `rate` in seconds, or None without a rate."""
+
+
+class Attempt(NamedTuple):
+    """An attempt that has ended, as returned by `Queue.get_history()`, as a named tuple."""
+
+    job_id: int
+    """The ID of the job."""
+    queue: str
+    """The job's queue."""
+    attempt: int
+    """The attempt number. Released claims are not recorded, so the numbers can have gaps."""
+    outcome: Literal["done", "retried", "dead", "cancelled", "lapsed"]
+    """`done`, `retried`, `dead`, `cancelled`, or `lapsed` if the claim expired."""
+    error: str | None
+    """The error of a `retried` or `dead` attempt, or why the job died after a `lapsed` one."""
+    worker_id: str
+    """The worker that claimed the job."""
+    run_at: datetime
+    """When the job was due."""
+    claimed_at: datetime
+    """When the job was claimed."""
+    ended_at: datetime
+    """When the attempt ended or its claim expired."""
+    payload_text: str | None
+    """The job's JSON text if this attempt was acked or cancelled, and otherwise None."""
+
+    @property
+    def payload(self) -> Any:
+        """The decoded `payload_text`, or None without one."""
+        text = self.payload_text
+        return None if text is None else decode_payload(text, "job", self.job_id)
+
+
+class Child(NamedTuple):
+    """A child that has not been acked, as returned by `Queue.get_children()`, as a named tuple."""
+
+    job_id: int
+    """The ID of the child."""
+    queue: str
+    """The child's queue."""
+    outcome: Literal["dead", "cancelled"] | None
+    """`dead` or `cancelled`, or None while the parent waits for the child."""
+
+
+class Progress(NamedTuple("Progress", [("remaining", int), ("dead", int), ("cancelled", int)])):
+    """The counts of a parent's direct children, as returned by `Queue.get_progress()`.
+
+    It unpacks and compares as the named tuple `(remaining, dead, cancelled)`.
+    """
+
+    remaining: int
+    """The number of live children. It is 0 once the parent has been acked or cancelled."""
+    dead: int
+    """The number of children that moved to the dead-letter queue and were not revived."""
+    cancelled: int
+    """The number of children that were cancelled."""
+    total: int = 0
+    """The number of children that were added to the batch."""
+    succeeded: int = 0
+    """The number of children that were acked."""
+    state: Literal["waiting", "started", "cancelling", "dead", "done", "cancelled"] | None = None
+    """`waiting`, `started`, `cancelling`, `dead`, `done`, `cancelled`, or None without a batch."""
+
+    def __repr__(self) -> str:
+        parts = (f"{name}={value!r}" for name, value in (self._asdict() | vars(self)).items())
+        return f"Progress({', '.join(parts)})"
+
+
+# pydantic 2.9 takes every annotation of a named tuple for one of its fields.
+Progress.__annotations__ = dict.fromkeys(Progress._fields, int)
+
+
+def to_progress(row: Sequence[Any] | None) -> Progress:
+    remaining, dead, cancelled, total, succeeded, state = row or (0, 0, 0, 0, 0, None)
+    # Programs poll until `remaining` is 0, and the counts of an ended batch never change.
+    progress = Progress(0 if state in ("done", "cancelled") else remaining, dead, cancelled)
+    vars(progress).update(total=total, succeeded=succeeded, state=state)
+    return progress
+
+
+class Fired(NamedTuple):
+    """A job that a schedule enqueued, as a named tuple."""
+
+    name: str
+    """The name of the schedule."""
+    queue: str
+    """The queue that received the job."""
+    job_id: int
+    """The ID of the job."""
+    boundary: datetime
+    """The scheduled time of this run."""
