@@ -6,8 +6,8 @@ import builtins
 import re
 from pkgutil import resolve_name
 
+from .execution.stored_job import StoredJob
 from .framework import TaskError
-from .stored_job import StoredJob
 
 _TRACEBACK = re.compile(r"^(  \+ Exception Group )?Traceback \(most recent call last\):$", re.M)
 # Without a stored traceback, a SyntaxError starts with its location.

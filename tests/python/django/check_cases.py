@@ -7,7 +7,7 @@ from django.db import connection
 from django.db.utils import ConnectionHandler
 from django.test import SimpleTestCase, override_settings
 
-from alkstore.django.checks import check_settings
+from alkstore.django.deploy.checks import check_settings
 
 
 def found(**backend):
@@ -108,5 +108,5 @@ class Checks(SimpleTestCase):
             ({"NAME": ":memory:"}, []),
         ]:
             databases = ConnectionHandler({"default": standard | changes})
-            with patch("alkstore.django.checks.connections", databases):
+            with patch("alkstore.django.deploy.checks.connections", databases):
                 assert found() == expected, changes

@@ -11,8 +11,8 @@ from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption, StopToken
 from alkstore.django import store
+from alkstore.django.deploy.project import Loader, _describe
 from alkstore.django.framework import Task
-from alkstore.django.project import Loader, _describe
 from alkstore.django.tasks import Cron, task_options
 from alkstore.taskcore.deploy.startup import Startup
 from alkstore.taskcore.schedules.keyed_schedules import KeyedSchedules

@@ -21,7 +21,7 @@ from shop.tasks import confirm
 from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, RawJson, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
-from alkstore.django.execution import enqueued_task, find_task
+from alkstore.django.execution.calls import enqueued_task, find_task
 from alkstore.django.tasks import Cron, current_job, declared_settings, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import drain, enqueued

@@ -11,7 +11,7 @@ from django.db import transaction
 from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption
-from alkstore.django.checks import check_settings
+from alkstore.django.deploy.checks import check_settings
 from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.tasks import continue_with, current_job, task_options
 from alkstore.django.testing import run_tasks

@@ -5,10 +5,10 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from ..calls.status import Status
-from ..job import JobRecord
-from ..results import Attempt
-from . import store
+from ...calls.status import Status
+from ...job import JobRecord
+from ...results import Attempt
+from .. import store
 
 _MAX_READS = 5  # a job that keeps snoozing may never stand still
 

@@ -6,20 +6,20 @@ import re
 from types import SimpleNamespace
 from typing import Any
 
-from ..calls.arguments import short_repr, split_tenant
-from ..calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
-from ..errors import is_missing_privilege
-from ..handler_exceptions import Fail
-from ..taskcore.execution.attempts import name_in
-from . import store
-from .connections import overwrite
-from .declarations import declared_history, declared_task
-from .exceptions import framework_error
-from .execution import django_time, enqueued_task, new_result
-from .framework import TaskResult, TaskResultStatus, is_task
+from ...calls.arguments import short_repr, split_tenant
+from ...calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
+from ...errors import is_missing_privilege
+from ...handler_exceptions import Fail
+from ...taskcore.execution.attempts import name_in
+from .. import store
+from ..connections import overwrite
+from ..declarations import declared_history, declared_task
+from ..exceptions import framework_error
+from ..framework import TaskResult, TaskResultStatus, is_task
+from ..task_errors import StoredError, errors_of
+from .calls import django_time, enqueued_task, new_result
 from .history import covers, declares_history, stored_history
 from .stored_job import StoredJob, read_job, read_status
-from .task_errors import StoredError, errors_of
 
 _STATUSES = {
     "waiting": "READY",

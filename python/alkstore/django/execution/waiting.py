@@ -8,11 +8,11 @@ from asgiref.sync import sync_to_async
 from django.db import connections
 from django.db.transaction import TransactionManagementError
 
-from ..calls.arguments import Duration, integer
-from ..calls.status import Status
-from ..consume import waiting
-from . import store
-from .database import alias
+from ...calls.arguments import Duration, integer
+from ...calls.status import Status
+from ...consume import waiting
+from .. import store
+from ..database import alias
 from .stored_job import read_status
 
 

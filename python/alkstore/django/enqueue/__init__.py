@@ -1,0 +1,1 @@
+"""Turns calls of Django's tasks into jobs."""

@@ -1,0 +1,1 @@
+"""Runs Django's tasks in the process that enqueues them."""
