@@ -13,6 +13,7 @@ from threading import Lock, Thread, get_ident
 from typing import Any, TypeVar
 
 from ...loops import new_event_loop
+from ...wakeup import running_loop
 
 T = TypeVar("T")
 
@@ -43,10 +44,10 @@ class Caller:
         if outer and loop is None:
             if outer._thread_id == self._thread_id:
                 self._mailbox = outer._mailbox
-            if asyncio._get_running_loop() is None:
+            if running_loop() is None:
                 self.loop = outer.loop
         for (_, level), background in list(_loops.items()):
-            if loop is None and background is asyncio._get_running_loop():
+            if loop is None and background is running_loop():
                 self.level = level + 1  # this sync call blocks that loop
 
     def wait_for(self, coroutine: Coroutine[Any, Any, object]) -> None:

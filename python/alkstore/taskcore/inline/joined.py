@@ -13,6 +13,7 @@ from ...calls.atomic import READ_COMMITTED, Savepoint, allows_savepoints
 from ...calls.transaction import AsyncTransaction, Transaction
 from ...engines.adapters import _is_async
 from ...store import Store
+from ...wakeup import running_loop
 from .caller import Caller
 
 _SAVEPOINT = Savepoint("alkstore_inline")
@@ -56,7 +57,7 @@ class _JoinedEngine:
                 engine = engine._store._engine
             return self._caller.call(partial(engine.execute, call))
         loop = self._caller.loop
-        if loop is None or loop is asyncio._get_running_loop():
+        if loop is None or loop is running_loop():
             raise RuntimeError(
                 "an async task that runs inline in an async transaction cannot make sync calls: "
                 "await the async method instead, such as aenqueue()"
