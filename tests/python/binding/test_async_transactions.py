@@ -147,6 +147,7 @@ def test_every_call_works_in_the_callers_transaction(target: str, connect: Conne
     asyncio.run(main())
 
 
+@pytest.mark.slow
 @every_driver
 def test_a_rollback_undoes_an_enqueue_that_was_the_first_statement(
     target: str, connect: Connect
@@ -161,6 +162,7 @@ def test_a_rollback_undoes_an_enqueue_that_was_the_first_statement(
     asyncio.run(main())
 
 
+@pytest.mark.slow
 @every_driver
 def test_invalid_arguments_raise_alkstore_errors_with_every_driver(
     target: str, connect: Connect

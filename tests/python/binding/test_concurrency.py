@@ -16,6 +16,8 @@ import pytest
 import alkstore
 from alkstore import Store
 
+pytestmark = pytest.mark.slow
+
 PROCESSES = multiprocessing.get_context("forkserver")
 PROCESSES.set_forkserver_preload([__name__])  # children start with the imports loaded
 PATIENCE_S = 600  # on a busy machine, process starts and SQLite's write lock are slow

@@ -69,6 +69,7 @@ def test_revive_makes_only_dead_jobs_ready(jobs: Queue | Outbox, clock: Clock) -
     assert jobs.revive([]) == []
 
 
+@pytest.mark.slow
 def test_discard_deletes_only_dead_jobs(jobs: Queue | Outbox, clock: Clock) -> None:
     ids = [jobs.enqueue(n, expires_s=1) for n in range(2)]
     clock.advance(2)

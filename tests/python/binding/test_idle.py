@@ -14,6 +14,8 @@ import pytest
 from alkstore.engines.installers import installer
 from tests.python.helpers.clock import Clock
 
+pytestmark = pytest.mark.slow
+
 # -- SQLite ---------------------------------------------------------------------------------------
 
 

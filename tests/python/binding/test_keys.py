@@ -74,6 +74,7 @@ def test_queues_and_outboxes_store_the_serial_key(jobs: Queue | Outbox) -> None:
     assert record(jobs, jobs.enqueue(1, serial_key="k")).serial_key == "k"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("option", ["unique_key", "serial_key"])
 @pytest.mark.parametrize("key", ["", "k" * 256, "a\0b", "\ud800", 7, b"k"])
 def test_an_invalid_key_is_rejected(store: Store, option: str, key: Any) -> None:
@@ -110,6 +111,7 @@ def test_start_at_aligns_the_boundaries_of_a_schedule(store: Store, clock: Clock
         store.schedule("s", "@every 1m", "q", 1, start_at=datetime(2001, 9, 9))
 
 
+@pytest.mark.slow
 def test_a_schedule_with_keys_neither_piles_up_nor_overlaps(store: Store, clock: Clock) -> None:
     queue = store.queue("q")
     store.schedule("s", "@every 10s", "q", 1, unique_key="u", serial_key="s")

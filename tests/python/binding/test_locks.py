@@ -69,6 +69,7 @@ def test_a_ttl_out_of_range_is_refused(store: Store) -> None:
             pass
 
 
+@pytest.mark.slow
 def test_exactly_one_of_ten_concurrent_callers_acquires_the_lock(target: str) -> None:
     start = threading.Barrier(10, timeout=60)
     taken: list[str] = []
@@ -140,6 +141,7 @@ def is_held_for(lock: Lock, seconds: float) -> bool:
     return lock.held
 
 
+@pytest.mark.slow
 def test_a_lock_is_renewed_beyond_its_ttl(store: Store) -> None:
     with store.lock("l", 3) as lock:
         assert is_held_for(lock, 4)
@@ -164,6 +166,7 @@ def test_the_lock_deadline_is_measured_from_the_start_of_each_call(
         assert lock._deadline <= time.monotonic() - 0.5 + 3
 
 
+@pytest.mark.slow
 def test_a_lock_is_renewed_while_the_connection_pool_is_exhausted(pg_url: str) -> None:
     with (
         alkstore.open(pg_url, pool_size=1) as store,
@@ -173,6 +176,7 @@ def test_a_lock_is_renewed_while_the_connection_pool_is_exhausted(pg_url: str) -
         assert is_held_for(lock, 4)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("loss", [TAKE_AWAY, REMOVE])
 def test_a_lost_lock_is_logged_in_the_block_and_raises_on_exit(
     store: Store, engine: str, loss: dict[str, str], caplog: pytest.LogCaptureFixture

@@ -17,6 +17,8 @@ from tests.harness.features import use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.commands import objects
 
+pytestmark = pytest.mark.slow
+
 CATALOG = """
 SELECT CASE relkind WHEN 'r' THEN 'table' WHEN 'i' THEN 'index' WHEN 'S' THEN 'sequence'
     WHEN 'v' THEN 'view' ELSE 'type' END,

@@ -200,6 +200,7 @@ def test_an_unsupported_sqlite_version_is_rejected(
 
 
 # An older file is upgraded when it is opened; PostgreSQL is not.
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("engine", "version"), [("sqlite", "1.0.0"), ("postgres", "1.0.0"), ("postgres", "0.1.0")]
 )
@@ -219,6 +220,7 @@ def test_open_rejects_an_incompatible_schema_version_and_keeps_the_jobs(
         assert store.queue("q").get_job(job_id) is not None
 
 
+@pytest.mark.slow
 def test_a_newer_compatible_schema_is_used_and_not_downgraded(engine: str, target: str) -> None:
     alkstore.install(target)
     pretend_version(engine, target, "0.100.0")  # later than 0.11.0, although it sorts before it
@@ -242,6 +244,7 @@ def pretend_version(engine: str, target: str, version: str) -> None:
             )
 
 
+@pytest.mark.slow
 def test_every_form_of_a_sqlite_target_is_accepted(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:

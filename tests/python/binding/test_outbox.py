@@ -243,6 +243,7 @@ def test_a_delivered_message_is_acked(outbox: Outbox, run: Any) -> None:
     assert delivered.empty()
 
 
+@pytest.mark.slow
 def test_a_message_wakes_the_worker_only_at_commit(store: Store, outbox: Outbox, run: Any) -> None:
     delivered: SimpleQueue[int] = SimpleQueue()
 
@@ -294,6 +295,7 @@ def test_no_message_is_delivered_after_shutdown_starts(outbox: Outbox) -> None:
 # -- roles ----------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_producer_worker_and_operator_roles_have_their_outbox_privileges(roles: Roles) -> None:
     with alkstore.open(roles.create("producer")) as store:
         outbox = store.outbox("mail")

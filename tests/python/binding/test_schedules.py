@@ -58,6 +58,7 @@ def test_options_and_raw_payloads_reach_the_job(store: Store, clock: Clock) -> N
     assert job.expires_at == after(61)
 
 
+@pytest.mark.slow
 def test_unschedule_deletes_the_schedule(store: Store, clock: Clock) -> None:
     store.schedule("s", "@every 1s", "q", 1)
     clock.advance(1)
@@ -147,6 +148,7 @@ def test_schedule_calls_on_a_closed_store_raise_store_closed(target: str) -> Non
 # -- one bad schedule -----------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_one_bad_schedule_does_not_stop_the_others(store: Store, clock: Clock, engine: str) -> None:
     for name, payload in (("a", "good"), ("b", "bad"), ("c", "good")):
         store.schedule(name, "@every 10s", "q", payload)
@@ -178,6 +180,7 @@ def test_a_failing_schedule_does_not_count_toward_the_batch_size(
 # -- concurrent calls ------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_concurrent_callers_fire_each_boundary_once(
     store: Store, clock: Clock, target: str
 ) -> None:
@@ -225,6 +228,7 @@ with open(sys.argv[1]) as store:
 """
 
 
+@pytest.mark.slow
 def test_a_leader_killed_between_firing_and_commit_has_fired_nothing(
     store: Store, clock: Clock, engine: str, target: str
 ) -> None:
@@ -265,6 +269,7 @@ def test_a_calendar_is_stored_extended_fired_and_triggered(store, clock):
     assert store.trigger_schedule("missing") is None
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("spec", "options", "error"),
     [

@@ -83,6 +83,7 @@ def waiting(*signals: int) -> subprocess.Popen[str]:
     return process
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
 def test_a_signal_sets_the_token_and_a_second_has_its_default_effect(number: int) -> None:
     process = waiting()

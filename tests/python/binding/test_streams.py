@@ -68,6 +68,7 @@ def test_reading_can_start_after_any_offset(store: Store, orders: Stream) -> Non
     assert orders.read("late") == [third]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("n", [0, -1, 2, 100, None])
 def test_read_returns_at_most_n_events(orders: Stream, n: int | None) -> None:
     orders.publish_batch(range(101))

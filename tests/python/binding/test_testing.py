@@ -145,6 +145,7 @@ test_two = test_one
 """
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["sqlite", "postgres"])
 def test_pytest_has_a_fixture_that_gives_a_new_database(
     engine: str, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch

@@ -21,6 +21,8 @@ from tests.python.helpers.commands import failure, installed, run
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 QUEUE_COMMANDS = [
     ("stats",),
     ("jobs", "q"),

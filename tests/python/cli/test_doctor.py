@@ -20,6 +20,7 @@ def test_doctor_succeeds_without_findings(command: Command, clock: Clock) -> Non
     assert command("doctor", "--json") == (0, "", "")
 
 
+@pytest.mark.slow
 def test_doctor_prints_findings_with_working_remedies(
     command: Command, store: alkstore.Store, engine: str, clock: Clock
 ) -> None:
@@ -105,6 +106,7 @@ def test_control_characters_are_escaped(
     assert output.replace("\n", "").isprintable()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("package", "finding", "remedy"),
     [
@@ -134,6 +136,7 @@ NOTICE  Outdated {finding.removeprefix("old ")}: {min(schema, package)}  [{findi
     )
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["postgres"])
 def test_the_upgrade_remedy_names_a_custom_schema(
     command: Command, target: str, monkeypatch: pytest.MonkeyPatch

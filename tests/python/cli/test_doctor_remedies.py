@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import subprocess
 
+import pytest
+
 from alkstore import Store
 from alkstore.cli.main import parser
 from tests.python.helpers.check_ins import check_in
@@ -13,6 +15,8 @@ from tests.python.helpers.doctor import behind
 from tests.python.helpers.remedies import shell_command, typed
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, execute
+
+pytestmark = pytest.mark.slow
 
 NAMES = [
     "high priority", "Grüße", "it's", "-x", "--outbox", "$(x)", "two\nlines\n", "-\t",

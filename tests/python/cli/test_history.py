@@ -58,6 +58,7 @@ def test_invalid_settings_change_nothing(command, queue):
     assert command("history", "q")[1] == "queue q keeps history for 1h\n"
 
 
+@pytest.mark.slow
 def test_get_shows_a_finished_job_with_every_attempt(command, queue, clock):
     queue.enqueue({"task": "send"})
     job = queue.claim_one("a")
@@ -99,6 +100,7 @@ def test_get_shows_a_finished_job_with_every_attempt(command, queue, clock):
     assert command("get", "other", "1")[0] == 3
 
 
+@pytest.mark.slow
 def test_finished_jobs_have_the_json_keys_of_live_jobs(command, queue):
     job_ids = queue.enqueue_batch(range(4))
     done, cancelled, discarded = queue.claim_batch("w", 3)
@@ -115,6 +117,7 @@ def test_finished_jobs_have_the_json_keys_of_live_jobs(command, queue):
     assert (jobs[2]["history"], jobs[3]["history"]) == ([attempt | times], [])
 
 
+@pytest.mark.slow
 def test_get_tells_a_queue_named_with_digits_from_an_id(command, store):
     store.queue("2").enqueue(1)
     assert command("get", "2", "--json", "1") == command("get", "1", "--json")
@@ -136,6 +139,7 @@ def test_get_explains_the_history_setting_if_it_finds_nothing(command, store):
     assert says() == "any queue; history is off except for the queues that `alkstore history` lists"
 
 
+@pytest.mark.slow
 def test_sweep_prunes_a_queue_that_has_only_history_left(command, queue, clock):
     clock.hide()
     queue.enqueue(1)

@@ -4,6 +4,8 @@ from __future__ import annotations
 
 import json
 
+import pytest
+
 import alkstore
 from alkstore import RawJson
 from tests.python.helpers.check_ins import check_in
@@ -276,6 +278,7 @@ def test_no_jobs(command: Command, store: alkstore.Store) -> None:
     assert command("dead", "q", "--json") == (0, "", "")
 
 
+@pytest.mark.slow
 def test_lists_show_twenty_jobs_by_default(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     queue.enqueue_batch(range(42))

@@ -51,6 +51,7 @@ def test_enqueue_lines_is_all_or_nothing(
     assert [record(mail, int(line)).payload_text for line in output.splitlines()] == ["1", " 2"]
 
 
+@pytest.mark.slow
 def test_jobs_get_and_dead_show_only_the_outbox(
     command: Command, mail: alkstore.Outbox, clock: Clock
 ) -> None:
@@ -79,6 +80,7 @@ ID  STATE  WHEN  ATTEMPTS  PRIORITY  WORKER/ERROR  PAYLOAD
     assert command("get", "mail", "1", "--outbox") == (3, "", says)
 
 
+@pytest.mark.slow
 def test_cancel_affects_only_the_outbox(command: Command, mail: alkstore.Outbox) -> None:
     mail.enqueue(1)
     mail.enqueue(2)

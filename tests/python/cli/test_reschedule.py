@@ -4,6 +4,8 @@ from __future__ import annotations
 
 from datetime import timedelta
 
+import pytest
+
 from tests.python.helpers.batches import set_batch_size
 from tests.python.helpers.clock import START
 from tests.python.helpers.commands import feed, objects
@@ -29,6 +31,7 @@ def test_jobs_given_by_id_get_a_new_time_or_priority(command, store, clock):
     assert len(queue.claim_batch("w", 2)) == 2
 
 
+@pytest.mark.slow
 def test_one_job_that_is_not_pending_leaves_all_jobs_unchanged(command, store, clock):
     queue = store.queue("q")
     queue.enqueue_batch([1, 2])
@@ -38,6 +41,7 @@ def test_one_job_that_is_not_pending_leaves_all_jobs_unchanged(command, store, c
     assert timings(queue, [2]) == [(0, 0)]
 
 
+@pytest.mark.slow
 def test_now_ends_the_backoff_of_matching_jobs_after_a_question(command, store, clock, monkeypatch):
     queue = store.queue("q")
     job_ids = queue.enqueue_batch(range(3))
@@ -52,6 +56,7 @@ def test_now_ends_the_backoff_of_matching_jobs_after_a_question(command, store, 
     assert timings(queue, job_ids) == [(0, 0), (0, 0), (3600, 0)]
 
 
+@pytest.mark.slow
 def test_a_delay_changes_each_job_once_and_skips_serial_keys(command, store, clock, monkeypatch):
     set_batch_size(monkeypatch, 2)
     queue = store.queue("q")

@@ -35,6 +35,7 @@ def test_schedule_accepts_a_start_time_and_keys(
     assert (schedule["unique_key"], schedule["serial_key"]) == ("u", "s")
 
 
+@pytest.mark.slow
 def test_schedule_reads_the_payload_from_standard_input(
     command: Command, store: alkstore.Store, clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -66,6 +67,7 @@ def test_schedule_rejects_invalid_arguments(
     assert command("schedules") == (0, "no schedules\n", "")
 
 
+@pytest.mark.slow
 def test_unschedule_removes_a_schedule_or_exits_with_status_3(
     command: Command, store: alkstore.Store
 ) -> None:
@@ -77,6 +79,7 @@ def test_unschedule_removes_a_schedule_or_exits_with_status_3(
     assert command("unschedule", "s", "--json") == (0, '{"name": "s"}\n', "")
 
 
+@pytest.mark.slow
 def test_schedules_lists_the_schedules_as_a_table_or_json(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:

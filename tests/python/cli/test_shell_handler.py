@@ -100,6 +100,7 @@ def test_standard_error_is_copied_to_the_workers(
         until(lambda: "a progress message\n" in capfd.readouterr().err)
 
 
+@pytest.mark.slow
 def test_a_process_left_behind_does_not_hold_up_the_job(store: Store, tmp_path: Path) -> None:
     command = f"sleep 600 & echo $! > {tmp_path}/pid; echo failed >&2; exit 1"
     try:

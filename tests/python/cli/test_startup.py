@@ -26,6 +26,7 @@ def test_the_table_lists_the_commands_of_each_module(module):
     assert set(commands.choices) == set(MODULES[module])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("arguments", "expected"),
     [

@@ -79,6 +79,7 @@ def test_json_has_one_line_per_refresh(target: str, store: alkstore.Store) -> No
         assert queues[0]["ready"] == 1
 
 
+@pytest.mark.slow
 def test_a_closed_pipe_ends_the_command_quietly(target: str, store: alkstore.Store) -> None:
     with watching(target, "--json") as process:
         assert process.stdout is not None
@@ -138,6 +139,7 @@ def screen(target: str, store: alkstore.Store) -> Iterator[Screen]:
     screen.close()
 
 
+@pytest.mark.slow
 def test_a_terminal_is_redrawn_within_its_height(screen: Screen, store: alkstore.Store) -> None:
     assert screen.until("QUEUE") == [
         "2001-09-09 01:46:40 UTC, every 0.05 s",
@@ -182,6 +184,7 @@ def test_an_outage_on_a_terminal(screen: Screen, target: str) -> None:
     assert screen.until(r"every 0.05 s\x1b\[K\r\n\x1b\[K") == whole
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["postgres"])
 def test_an_outage_with_output_into_a_pipe(target: str, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
@@ -197,6 +200,7 @@ def test_an_outage_with_output_into_a_pipe(target: str, store: alkstore.Store) -
             pass
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["postgres"])
 def test_an_outage_at_the_start_is_an_error(target: str, store: alkstore.Store) -> None:
     with outage(target), watching(target) as process:

@@ -91,6 +91,7 @@ def test_publish_takes_json_from_an_argument_or_standard_input(
     assert [event.payload_text for event in events] == ['{"id":  1}', '{"id":\n2}']
 
 
+@pytest.mark.slow
 def test_trim_deletes_events_and_prints_their_number(
     command: Command, store: alkstore.Store, offsets: list[int]
 ) -> None:
@@ -113,6 +114,7 @@ def tail(target: str, *more: str) -> Iterator[IO[str]]:
             process.kill()
 
 
+@pytest.mark.slow
 def test_tail_prints_events_after_an_offset_and_follows_the_stream(
     target: str, store: alkstore.Store, offsets: list[int]
 ) -> None:

@@ -57,6 +57,7 @@ def test_stats_and_metrics_have_one_row_for_a_queue_and_its_tenants(command, sto
     assert metrics["alkstore_tenant_concurrency_limit"] == {("q",): 1}
 
 
+@pytest.mark.slow
 def test_commands_on_a_queue_include_its_tenants(command, store, monkeypatch):
     def ids(*arguments):
         return [job["job_id"] for job in objects(command(*arguments, "--json")[1])]
@@ -86,6 +87,7 @@ def test_commands_on_a_queue_include_its_tenants(command, store, monkeypatch):
     assert len(ids("jobs", "--all-queues", "--condition", "any")) == 2 * len(others)
 
 
+@pytest.mark.slow
 def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
     def limit(*arguments):
         return command("limit", *arguments)[1].splitlines()
@@ -131,6 +133,7 @@ def test_tenant_options_are_never_ignored(command, store):
     assert "tenant must be 1 to" in command("cancel", "q", "--all", "--tenant", "")[2]
 
 
+@pytest.mark.slow
 def test_doctor_reports_tenants_under_their_queue(command, store, clock):
     clock.hide()
     queue = store.queue("q", visibility_timeout_s=10)
@@ -154,6 +157,7 @@ def test_doctor_reports_tenants_under_their_queue(command, store, clock):
     assert set(findings(command)) == {"falls behind", "lost workers", "dead letters"}
 
 
+@pytest.mark.slow
 def test_doctor_names_the_worst_held_and_paused_tenant(command, store, clock):
     clock.hide()
     queue = store.queue("q")
@@ -188,6 +192,7 @@ def test_work_serves_tenants(store, target, tmp_path):
         until(lambda: seen.exists() and seen.read_text() == "acme\n")
 
 
+@pytest.mark.slow
 def test_commands_select_a_tenant_in_all_queues(command, store, monkeypatch):
     def queues(name, tenant=ODD):
         rows = objects(command(name, "--all-queues", "--tenant", tenant, "--json")[1])
@@ -213,6 +218,7 @@ def test_commands_select_a_tenant_in_all_queues(command, store, monkeypatch):
     assert queues("dead", "a") == queues("jobs", "a") == ["q/tenant=a"]
 
 
+@pytest.mark.slow
 def test_the_remedy_for_a_flooding_tenant_shows_its_tasks_and_pauses_it(command, store, clock):
     clock.hide()
     tenant = store.queue("q").tenant(ODD)
@@ -228,6 +234,7 @@ def test_the_remedy_for_a_flooding_tenant_shows_its_tasks_and_pauses_it(command,
     assert tenant.resume()
 
 
+@pytest.mark.slow
 def test_a_shared_limit_is_shown_as_holding_the_jobs(command, store, clock):
     clock.hide()
     queue = store.queue("q", visibility_timeout_s=10)

@@ -33,6 +33,7 @@ def test_wait_and_get_show_the_result(command, queue):
         assert (row["progress"], row["result"], row["result_error"]) == ("0", '["a\\u001b"]', None)
 
 
+@pytest.mark.slow
 def test_the_exit_status_says_how_the_job_ended(command, queue):
     dead, cancelled, pending = queue.enqueue_batch([1, 2, 3])
     queue.claim_one("w").fail("no\nTraceback")
@@ -75,6 +76,7 @@ def test_an_application_can_enqueue_cancel_and_wait(capsys, roles, pg_url):
     assert (status, "alkstore.grant_application" in error) == (1, True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["get", "wait"])
 def test_an_id_is_parsed_the_same_without_a_queue(command, queue, name):
     job_id = succeed(queue, 1)

@@ -38,6 +38,7 @@ def output_in_cp1252(target, *arguments):
     return subprocess.check_output([sys.executable, "-m", "alkstore", *arguments], env=environment)
 
 
+@pytest.mark.slow
 def test_output_for_programs_is_utf8_in_any_locale(store, target):
     store.queue("é日").enqueue(1)
     assert output_in_cp1252(target, "sql", "postgres").decode() == installer("postgres")
@@ -45,6 +46,7 @@ def test_output_for_programs_is_utf8_in_any_locale(store, target):
     assert b"\xe9\\u65e5" in output_in_cp1252(target, "stats")
 
 
+@pytest.mark.slow
 def test_the_package_works_without_posix_functions(target):
     assert subprocess.check_output([sys.executable, "-c", WITHOUT_POSIX, target]) == b"7\n"
 

@@ -60,6 +60,7 @@ def test_each_job_is_given_to_the_command(store: Store, start: Start) -> None:
     assert " processing queue 'q'\n" in error
 
 
+@pytest.mark.slow
 def test_the_outbox_option_processes_only_the_outbox(store: Store, start: Start) -> None:
     outbox = store.outbox("q")
     message_id = outbox.enqueue([7])
@@ -224,6 +225,7 @@ def test_ctrl_c_starts_a_graceful_shutdown_and_does_not_reach_the_command(
     assert queue.get_job(job_id) is None
 
 
+@pytest.mark.slow
 def test_invalid_arguments_are_reported(
     capsys: pytest.CaptureFixture[str], store: Store, target: str
 ) -> None:

@@ -294,6 +294,7 @@ def test_counts_from_failed_check_ins_are_sent_later(
 # -- sweeps ---------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_worker_sweeps_the_queues_that_it_serves(store: Store, clock: Clock) -> None:
     queue, outbox, other = store.queue("q"), store.outbox("box"), store.queue("other")
     jobs = [(each, each.enqueue(1, expires_s=10)) for each in (queue, outbox, other)]

@@ -109,6 +109,7 @@ def test_the_loop_works_on_a_sqlalchemy_session(store, engine, target, orders):
     assert effects(store) == EXPECTED
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("first_end", ["commit", "rollback"])
 def test_a_transaction_can_span_several_iterations(pg_url, first_end):
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as own:
@@ -147,6 +148,7 @@ def test_the_async_loop_processes_each_event_once(store, target, orders):
     assert orders.read("c") == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("saver", [save, save_in_sql])
 @pytest.mark.parametrize("change", ["back", "forward", "unsubscribe"])
 def test_the_loop_follows_an_operators_change_to_the_consumer(store, orders, saver, change):
@@ -166,6 +168,7 @@ def test_the_loop_follows_an_operators_change_to_the_consumer(store, orders, sav
     assert effects(store) == expected
 
 
+@pytest.mark.slow
 def test_two_active_readers_that_restart_process_each_event_once(
     store, target, orders, monkeypatch
 ):

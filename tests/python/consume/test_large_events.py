@@ -4,7 +4,11 @@ import os
 import subprocess
 import sys
 
+import pytest
+
 from tests.python.helpers.platforms import needs_linux
+
+pytestmark = pytest.mark.slow
 
 # The limit is set at the first event, when the consumer's threads have their stacks.
 SHORT_OF_MEMORY = """

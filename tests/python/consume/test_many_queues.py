@@ -65,6 +65,7 @@ def test_idle_queues_check_in_a_hundred_at_a_time(check_ins: CheckIns) -> None:
     assert check_ins.listed() == set(NAMES)
 
 
+@pytest.mark.slow
 def test_a_refused_queue_blocks_no_other_and_keeps_its_counts(
     check_ins: CheckIns, caplog: pytest.LogCaptureFixture
 ) -> None:

@@ -111,6 +111,7 @@ def test_an_enqueue_on_the_same_store_wakes_the_consumer(
             consumer.expect(*range(number + 1))
 
 
+@pytest.mark.slow
 def test_an_enqueue_in_another_process_wakes_the_consumer(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
@@ -135,6 +136,7 @@ def test_an_enqueue_wakes_the_consumer_only_at_commit(
             consumer.expect("committed")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("call", ["release", "retry"])
 def test_a_release_or_retry_wakes_the_consumer(
     queue: Queue, target: str, seen: ConsumerSpy, call: str
@@ -148,6 +150,7 @@ def test_a_release_or_retry_wakes_the_consumer(
         until(lambda: [job.attempt for job in consumer.jobs] == [2])
 
 
+@pytest.mark.slow
 def test_a_delayed_job_is_claimed_when_it_is_due(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
@@ -163,6 +166,7 @@ def test_a_delayed_job_is_claimed_when_it_is_due(
         assert job.run_at <= job.claimed_at <= job.run_at + SOON
 
 
+@pytest.mark.slow
 def test_a_retried_job_is_claimed_after_its_delay(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:
@@ -178,6 +182,7 @@ def test_a_retried_job_is_claimed_after_its_delay(
     assert timedelta(seconds=1) <= waited <= SOON
 
 
+@pytest.mark.slow
 def test_a_job_is_claimed_again_when_its_lease_expires(
     store: Store, target: str, seen: ConsumerSpy
 ) -> None:
@@ -217,6 +222,7 @@ def test_an_enqueue_does_not_wake_consumers_of_other_queues(
 NAMES = ["Q", "é" * 100, "x" * 63, "x" * 63 + "1", "x" * 63 + "2", "x" * 255, "\"'%I$$;--"]
 
 
+@pytest.mark.slow
 def test_wake_ups_work_for_long_and_unusual_queue_names(
     store: Store, target: str, seen: ConsumerSpy
 ) -> None:
@@ -242,6 +248,7 @@ def test_a_job_enqueued_while_the_consumer_is_busy_is_not_missed(
         consumer.expect(1, 2, 3, 4, 5)
 
 
+@pytest.mark.slow
 def test_polling_finds_a_job_whose_notification_was_lost(
     queue: Queue, target: str, seen: ConsumerSpy, store: Store, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -279,6 +286,7 @@ def test_a_consumer_that_finds_a_job_wakes_the_next_consumer(
     assert sorted(consumer.payloads for consumer in consumers) == [[1], [2], [3], [4]]
 
 
+@pytest.mark.slow
 def test_each_job_goes_to_exactly_one_consumer(
     queue: Queue, target: str, seen: ConsumerSpy
 ) -> None:

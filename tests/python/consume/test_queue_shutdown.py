@@ -118,6 +118,7 @@ def test_a_prefetched_job_whose_lease_expired_is_skipped(store: Store) -> None:
     jobs.close()
 
 
+@pytest.mark.slow
 def test_a_prefetched_job_that_another_worker_took_over_is_not_released(
     store: Store, engine: str
 ) -> None:
@@ -239,6 +240,7 @@ def in_a_child(act: Any) -> int:
     return os.waitstatus_to_exitcode(os.waitpid(pid, 0)[1])
 
 
+@pytest.mark.slow
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_consumers_work_in_parent_and_child_after_a_fork(
     queue: Queue, store: Store, target: str, seen: ConsumerSpy

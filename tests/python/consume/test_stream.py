@@ -72,6 +72,7 @@ def test_consume_starts_at_the_first_event_and_resumes_after_a_restart(orders: S
     assert orders.read("c") == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("batch", [1, 3, 100])
 def test_consume_yields_every_event_with_any_batch_size(orders: Stream, batch: int) -> None:
     orders.publish_batch(range(7))
@@ -127,6 +128,7 @@ def test_an_event_wakes_the_consumer_only_at_commit(
         follower.expect(0, 1, 2, 3)
 
 
+@pytest.mark.slow
 def test_an_event_from_another_process_wakes_the_consumer(
     orders: Stream, target: str, seen: ConsumerSpy
 ) -> None:
@@ -191,6 +193,7 @@ def test_polling_finds_an_event_whose_notification_was_lost(
 # -- standby readers and offset changes ------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_standby_reader_takes_over_when_the_active_reader_stops(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -207,6 +210,7 @@ def test_a_standby_reader_takes_over_when_the_active_reader_stops(
             second.expect(3)
 
 
+@pytest.mark.slow
 def test_a_reader_renews_its_lock_without_opening_a_connection(
     store: Store, orders: Stream, target: str, seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -277,6 +281,7 @@ class Unlucky(Exception):
     """Work that fails once."""
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("save_s", [0.0, 600.0])
 def test_saving_the_offset_in_a_transaction_processes_each_event_once(
     store: Store, orders: Stream, monkeypatch: pytest.MonkeyPatch, save_s: float

@@ -118,6 +118,7 @@ def test_a_long_wait_polls_less_often(store, queue):
         assert waiter.due_at - started_at - age_s == pytest.approx(interval_s, abs=1e-4)
 
 
+@pytest.mark.slow
 def test_a_hung_statement_delays_neither_a_timeout_nor_later_waits(store, wait_for, monkeypatch):
     answer = threading.Event()
     reads = spy(monkeypatch, store, lambda jobs: len(reads) == 1 and answer.wait(120))

@@ -79,6 +79,7 @@ def manage_as(manage: Manage, database: str) -> Iterator[Manage]:
         roles.owner = psycopg.connect(database, autocommit=True)  # `restart` may have ended it
 
 
+@pytest.mark.slow
 def test_the_worker_runs_tasks_and_schedules_and_reconnects(
     manage: Manage, manage_as: Manage, database: str
 ) -> None:
@@ -119,6 +120,7 @@ def restart(database: str) -> None:
             WHERE datname = current_database() AND pid <> pg_backend_pid()""")
 
 
+@pytest.mark.slow
 def test_psycopg2_alone_fails_the_checks(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(EXAMPLE)
     monkeypatch.setenv("PGDATABASE", "unused")

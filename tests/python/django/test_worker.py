@@ -20,6 +20,8 @@ from tests.harness.pythons import ROOT
 from tests.python.helpers.django_example import EXAMPLE, database, manage, output, python, running
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["database", "manage", "python"]  # fixtures
 
 SETTINGS = """

@@ -8,6 +8,8 @@ from tests.python.documents.guides import at_once, django_project, for_engine, l
 from tests.python.helpers.manual import blocks, run_with_log
 from tests.python.helpers.workers import count
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/workflows", "python", "sql")
 SECTION = PAGE.partition("\n## Wait for an approval\n")[2].partition("\n## ")[0]
 [TASKS] = blocks(SECTION, "python")

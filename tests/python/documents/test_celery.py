@@ -17,6 +17,8 @@ from alkstore.worker import JobInterrupted
 from tests.python.documents.guides import django_project, granted, read
 from tests.python.helpers.manual import blocks, on_target, run_with_log
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/celery", "python")
 ROWS = re.findall(r"^\| (?!Celery ).* \| (.*) \| (.*) \|$", PAGE, re.MULTILINE)
 CODE = re.compile(r"`([^`]+)`")

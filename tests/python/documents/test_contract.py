@@ -12,6 +12,8 @@ import alkstore
 from tests.harness.contract import ROOT, clauses
 from tests.python.helpers.workers import execute
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_clause_id_on_two_pages_is_reported(tmp_path: Path) -> None:
     folder = tmp_path / "docs/contract"

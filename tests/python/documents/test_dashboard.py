@@ -6,12 +6,15 @@ import subprocess
 import sys
 from pathlib import Path
 
+import pytest
 from flask import Flask
 from starlette.applications import Starlette
 
 import alkstore
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 from tests.python.helpers.manual import BLOCK, ROOT, URL
+
+pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
 STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")

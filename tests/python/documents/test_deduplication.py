@@ -21,6 +21,8 @@ from tests.python.documents.guides import (
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/deduplication", "python", "sql")
 
 

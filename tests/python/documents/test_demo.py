@@ -20,6 +20,8 @@ import pytest
 
 import alkstore
 
+pytestmark = pytest.mark.slow
+
 DEMO = Path(__file__).parents[3] / "examples" / "demo.py"
 
 

@@ -3,7 +3,11 @@
 import runpy
 import sys
 
+import pytest
+
 from tests.harness.pythons import ROOT
+
+pytestmark = pytest.mark.slow
 
 
 def test_a_terminal_gets_a_progress_bar(capsys, monkeypatch):

@@ -7,8 +7,12 @@ import re
 from pathlib import Path
 from textwrap import indent
 
+import pytest
+
 from tests.python.documents.guides import django_project, read
 from tests.python.helpers.manual import BLOCK, ROOT, run_with_log
+
+pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/guides/django.md").read_text(encoding="utf-8")
 

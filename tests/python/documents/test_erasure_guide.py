@@ -1,8 +1,12 @@
 """The examples of docs/guides/erasure.md do what the page says."""
 
+import pytest
+
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.erasure import search
 from tests.python.helpers.manual import blocks
+
+pytestmark = pytest.mark.slow
 
 PAGE = read("guides/erasure", "python", "sql")
 

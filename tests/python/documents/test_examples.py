@@ -23,6 +23,8 @@ from tests.harness.server import URL_VARIABLE, free_port
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 EXAMPLES = Path(__file__).parents[3] / "examples"
 
 

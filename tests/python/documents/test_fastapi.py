@@ -26,6 +26,8 @@ from tests.python.documents.guides import granted, read
 from tests.python.helpers.manual import blocks, run_python
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/fastapi", "python")
 PROGRAM = "\n\n".join(blocks(PAGE, "python"))
 TABLE = "orders (id integer PRIMARY KEY, state text)"

@@ -9,6 +9,8 @@ import pytest
 from tests.python.documents.guides import DOCS
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 GUIDES = sorted(DOCS.glob("guides/*.md"))
 
 

@@ -10,6 +10,8 @@ from alkstore.cli.main import main
 from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/history", "python", "sql")
 
 

@@ -18,6 +18,8 @@ from tests.python.helpers import commands
 from tests.python.helpers.manual import BLOCK, ROOT, URL, blocks, run
 from tests.python.helpers.manual import checkout as checkout
 
+pytestmark = pytest.mark.slow
+
 PAGE = (ROOT / "docs/guides/installation.md").read_text()
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 # The PGOPTIONS example needs an administrator role: see postgres/test_without_superuser.py.

@@ -8,6 +8,8 @@ from alkstore import Snooze, Store
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/locks", "python", "sql")
 
 

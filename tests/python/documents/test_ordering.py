@@ -4,9 +4,13 @@ from __future__ import annotations
 
 from datetime import UTC, datetime, timedelta
 
+import pytest
+
 from alkstore import Store
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
+
+pytestmark = pytest.mark.slow
 
 PAGE = read("guides/ordering", "python", "sql")
 

@@ -17,6 +17,8 @@ from tests.harness.contract import clauses
 from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("reference/worker-protocol", "sql")
 POSTGRES, SQLITE, RECOVERY, _ = blocks(PAGE, "sql")  # test_sql_guide.py runs the last one
 POSTGRES_RECOVERY, SQLITE_RECOVERY = RECOVERY.split("\n", 1)

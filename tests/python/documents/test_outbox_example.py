@@ -18,6 +18,8 @@ import pytest
 import alkstore
 from examples.outbox import Receiver, Shop
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = Path(__file__).parents[3] / "examples" / "outbox.py"
 
 

@@ -17,6 +17,8 @@ from tests.python.helpers.manual import blocks, checkout, run, run_with_log
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
+pytestmark = pytest.mark.slow
+
 __all__ = ["checkout"]  # the fixture
 
 # The last two sql blocks run in postgres/test_fire_without_runner.py.

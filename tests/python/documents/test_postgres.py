@@ -13,6 +13,8 @@ from psycopg import sql
 from alkstore.engines.installers import installer
 from tests.python.helpers.manual import ROOT, blocks
 
+pytestmark = pytest.mark.slow
+
 PAGES = (
     "guides/installation.md",
     "operations/roles.md",

@@ -14,6 +14,8 @@ from tests.python.documents.guides import granted, read
 from tests.python.helpers.manual import ROOT, blocks
 from tests.python.helpers.roles import Roles
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = (ROOT / "examples/sql/postgrest.sql").read_text()
 SUPABASE = (
     "ALTER DEFAULT PRIVILEGES IN SCHEMA public GRANT ALL ON FUNCTIONS TO anon, authenticated;"

@@ -9,6 +9,8 @@ import alkstore
 from docs.site import python_reference as generator
 from tests.releases.surface import python as public
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def reference():

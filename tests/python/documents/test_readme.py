@@ -32,6 +32,8 @@ from tests.python.helpers.manual import (
 )
 from tests.python.helpers.manual import checkout as checkout
 
+pytestmark = pytest.mark.slow
+
 DOCUMENTS = [*sorted(ROOT.glob("*.md")), *sorted((ROOT / "docs").rglob("*.md"))]
 
 

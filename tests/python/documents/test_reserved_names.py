@@ -2,9 +2,13 @@
 
 import re
 
+import pytest
+
 import alkstore
 from alkstore.calls import reserved
 from tests.harness.releases import ROOT
+
+pytestmark = pytest.mark.slow
 
 DEFINED = [
     text

@@ -18,6 +18,8 @@ from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 PREFIX = f"shop_{os.getpid()}_"  # roles are server-wide
 CREATE, MONITOR, NARROW = blocks(ROLES.read_text().replace("shop_", PREFIX), "sql")
 

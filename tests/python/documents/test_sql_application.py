@@ -17,6 +17,8 @@ from tests.python.helpers.manual import blocks
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 ROOT = DOCS.parent
 EXAMPLE = ROOT / "examples/sql"
 PAGE = read("guides/sql-application", "sql", "sh")
@@ -207,7 +209,6 @@ def test_a_cancellation_fails_the_attempt_and_ends_the_call(admin, worker):
     assert column(admin, "SELECT queue FROM effects") == []
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize(
     ("end", "effects", "dead"), [("NULL", 2, []), ("RAISE 'late'", 1, ["late"])]
 )
@@ -254,7 +255,6 @@ def test_every_tenant_has_a_turn_before_any_has_two(admin, worker, tenants):
     assert sorted(served[tenants:]) == ["q", "q", "q/tenant=0", "q/tenant=0"]
 
 
-@pytest.mark.slow
 def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
     admin.execute("""
         SELECT alkstore.set_shared_limit('q', rate => 4, per_s => 1);
@@ -268,7 +268,6 @@ def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
     assert len(set(column(admin, "SELECT queue FROM effects ORDER BY id LIMIT 12"))) == 12
 
 
-@pytest.mark.slow
 def test_jobs_take_effect_once_and_in_order_while_connections_are_killed(admin, worker_url):
     poison = "PERFORM pg_terminate_backend(pg_backend_pid()), pg_sleep(60)"
     enqueue(admin, poison, "max_attempts => 2, visibility_timeout_s => 1")
@@ -339,7 +338,6 @@ def check_shop(owner, background_workers):
     assert column(owner, "SELECT finding FROM alkstore.doctor WHERE subject ~ 'orders'") == []
 
 
-@pytest.mark.slow
 def test_pg_cron_runs_the_shop_in_both_of_its_modes():
     with ExitStack() as stack:
         # Both servers wait for the same full minute.

@@ -10,6 +10,8 @@ from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import count, is_gone
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/sql", "sql")
 RECIPES = {
     section.partition("\n")[0]: found

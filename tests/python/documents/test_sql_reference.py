@@ -16,6 +16,8 @@ from docs.site import sql_reference
 from docs.site.sql_reference import COMMAND, ROOT, Entry
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 Installation = tuple[Any, list[Entry]]
 CORE = [
     "enqueue",

@@ -16,6 +16,8 @@ from tests.python.helpers.manual import ROOT, blocks, run
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import Project
 
+pytestmark = pytest.mark.slow
+
 PAGE = (ROOT / "docs/operations/backups.md").read_text()
 GRANTS = grants_for("backups.md#make-a-staging-copy")
 
@@ -87,13 +89,11 @@ def staging(request, store, clock, engine, target, tmp_path, monkeypatch):
         yield project
 
 
-@pytest.mark.slow
 def test_a_worker_on_an_untreated_copy_runs_productions_jobs(staging):
     worker = staging.start()
     until(lambda: set(worker.output.split()) == FROM_PRODUCTION)
 
 
-@pytest.mark.slow
 @pytest.mark.parametrize("starts_early", [False, True])
 def test_a_worker_runs_only_stagings_own_jobs(staging, command, starts_early):
     def listed(*arguments):

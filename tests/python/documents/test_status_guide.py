@@ -5,11 +5,15 @@ from __future__ import annotations
 from contextlib import closing
 from decimal import Decimal
 
+import pytest
+
 from alkstore import Retry, Store
 from alkstore.cli.main import main
 from alkstore.tasks import App
 from tests.python.documents.guides import for_engine, granted, loaded, read, run_sql
 from tests.python.helpers.manual import blocks, run_python
+
+pytestmark = pytest.mark.slow
 
 PAGE = read("guides/status", "python", "sql")
 

@@ -18,6 +18,8 @@ import alkstore
 from examples.stream import CUSTOMERS, Shop
 from tests.python.helpers.workers import execute
 
+pytestmark = pytest.mark.slow
+
 SCRIPT = Path(__file__).parents[3] / "examples" / "stream.py"
 
 

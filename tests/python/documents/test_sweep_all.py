@@ -6,6 +6,8 @@ from tests.python.documents.guides import for_engine, read, run_sql
 from tests.python.helpers.manual import ROOT, blocks
 from tests.python.helpers.workers import count, execute
 
+pytestmark = pytest.mark.slow
+
 SWEEP = blocks(read("guides/sql", "sql").partition("\n## Sweep everything\n")[2], "sql")[0]
 PROCEDURE = (ROOT / "examples/sql/sweep.sql").read_text()
 every_form = pytest.mark.parametrize(
@@ -103,7 +105,6 @@ def test_a_step_is_bounded_and_names_the_unfinished_queue(step, store, engine, c
     assert (step(), count(store, engine, "state = 'dead'")) == ([], 1003)
 
 
-@pytest.mark.slow
 @every_form
 def test_ten_thousand_tenants_are_swept(sweep, store, engine, clock):
     enqueue_for_tenants(store, engine, 10_000)

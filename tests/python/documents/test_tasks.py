@@ -9,6 +9,8 @@ from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/tasks", "python", "sql")
 
 

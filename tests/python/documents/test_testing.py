@@ -7,6 +7,8 @@ import pytest
 from tests.python.documents.guides import loaded, read
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/testing", "python")
 TESTS = blocks(PAGE, "python")[0]
 SHOP = blocks(read("guides/transactions", "python", "sql"), "python")[0]

@@ -19,6 +19,8 @@ from alkstore.tasks import current_job
 from alkstore.testing import drain
 from tests.python.documents.guides import loaded, read
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/tracing", "python")
 
 

@@ -18,6 +18,8 @@ from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.postgres_upgrade import install_release
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("operations/troubleshooting", "text")
 
 

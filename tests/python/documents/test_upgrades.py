@@ -16,6 +16,8 @@ from tests.harness.features import use_every_feature
 from tests.python.helpers.postgres_upgrade import install_release
 from tests.python.helpers.sql_surface import FROZEN, sql_surface
 
+pytestmark = pytest.mark.slow
+
 PAGE = (releases.ROOT / "docs/operations/upgrades.md").read_text()
 VERSIONS = releases.releases()[: releases.releases().index(FROZEN[0]) + 1]
 PREVIOUS = {new: old for old, new in pairwise(VERSIONS)}

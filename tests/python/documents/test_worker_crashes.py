@@ -9,6 +9,8 @@ from tests.python.documents.guides import read
 from tests.python.helpers.manual import blocks
 from tests.python.helpers.worker_command import Project
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("operations/worker-crashes", "sh")
 WORKER, END_CLAIMS = map(shlex.split, blocks(PAGE, "sh"))
 TASK = """
@@ -35,7 +37,6 @@ def kill_during_a_job(project, *options):
     return job_id
 
 
-@pytest.mark.slow
 def test_a_new_container_with_the_same_volume_restarts_the_job(project, tmp_path, monkeypatch):
     assert WORKER[:3] == ["alkstore", "worker", "shop:app"]
     options = [*WORKER[3:-1], str(tmp_path)]
@@ -48,7 +49,6 @@ def test_a_new_container_with_the_same_volume_restarts_the_job(project, tmp_path
     assert project.store.queue("default").get_job(job_id).attempts == 2
 
 
-@pytest.mark.slow
 def test_end_claims_frees_the_job_without_crash_recovery(project, command):
     job_id = kill_during_a_job(project, "--no-recovery", "--worker-id=worker-1")
     queue = project.store.queue("default")

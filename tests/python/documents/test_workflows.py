@@ -16,6 +16,8 @@ from alkstore.testing import drain, enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 
+pytestmark = pytest.mark.slow
+
 PAGE = read("guides/workflows", "python", "sql")
 
 

@@ -14,6 +14,8 @@ from tests.harness.unpacked_programs import program
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.limited_queues import BEHIND, create_limited_queues
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 RULES = ROOT / "examples/prometheus/alkstore.rules.yml"
 TARGET = 'job="alkstore",instance="a"'

@@ -91,6 +91,7 @@ def test_a_postponed_parent_is_listed_by_its_condition(store, views):
     assert counted(views, "reports") == {"ready": 1}
 
 
+@pytest.mark.slow
 def test_listing_parents_costs_the_same_with_many_children(store, views, monkeypatch):
     monkeypatch.setattr(job_samples, "_TIMEOUT_S", None)  # a timeout would replace the step counter
     monkeypatch.setattr(job_search, "_STEP_TIMEOUT_S", None)
@@ -132,6 +133,7 @@ CANCEL = ("cancel", "reports", "1", "--batch", "--yes")
 CANCEL_FORM = "cancel-batch?queue=reports&id=1"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), alkstore.Unavailable("gone")])
 def test_an_interrupted_cancel_can_be_repeated(command, store, views, monkeypatch, error):
     set_batch_size(monkeypatch, 2)
@@ -146,6 +148,7 @@ def test_an_interrupted_cancel_can_be_repeated(command, store, views, monkeypatc
     assert listed(views) == []
 
 
+@pytest.mark.slow
 def test_a_lost_reply_to_the_first_step_asks_to_repeat_the_cancel(
     command, store, target, views, monkeypatch
 ):
@@ -197,6 +200,7 @@ def fail_all(store, *queues):
             job.fail("no")
 
 
+@pytest.mark.slow
 def test_the_live_children_of_a_dead_parent_can_be_cancelled(command, store, target, views):
     batch(store, 2)
     fail_all(store, "parts", "reports")
@@ -227,6 +231,7 @@ def test_a_bulk_revive_commits_children_before_their_parents(
     assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [3, 4, 5]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("end", ["ack", "cancel", "retry and cancel"])
 def test_a_finished_batch_is_shown_from_the_history(command, store, target, end):
     command("history", "reports", "--keep", "1d")
@@ -264,6 +269,7 @@ def mixed(store, clock):
     add_children(store, "parts", 5, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("mixed")
 def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkeypatch):
     monkeypatch.setattr(pages, "_MAX_CHILDREN", 2)
@@ -281,6 +287,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
     assert [row[0] for row in Page(app.get("/jobs?condition=waiting").text).rows[1:]] == ["1", "5"]
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("mixed")
 def test_the_dashboard_cancels_a_batch(target, views):
     app = client(web.app(target, write=True))

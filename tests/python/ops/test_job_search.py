@@ -130,6 +130,7 @@ def test_a_slow_step_is_interrupted_and_repeated_with_fewer_jobs(sqlite_path, mo
         assert ids(views, 100, 600, payload="needle") == job_ids[-1:]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("statement_timeout_ms", "time_limit_s"), [(500, None), (0, 0)])
 def test_a_step_that_times_out_is_made_smaller(pg_url, statement_timeout_ms, time_limit_s):
     with alkstore.open(pg_url) as store, connect_views(pg_url, "alkstore") as views:
@@ -149,6 +150,7 @@ def test_a_step_that_times_out_is_made_smaller(pg_url, statement_timeout_ms, tim
         assert views.connection.info.transaction_status == psycopg.pq.TransactionStatus.IDLE
 
 
+@pytest.mark.slow
 def test_search_text_is_literal_and_case_sensitive(store, views):
     texts = ["100%", "a_b", "it's", 'a "b"', "c:\\new", "c:\new", "\\u00e9", "é", "É", "😀", "a/b"]
     texts += ["nul\0", "\ud800", "%s ?", "alkstore.jobs", ".*[(", "x" * 5000 + "ü<", "ж" * 1000]
@@ -164,6 +166,7 @@ def test_search_text_is_literal_and_case_sensitive(store, views):
     assert ids(views, payload='"to": "Zoë/"') == spelled
 
 
+@pytest.mark.slow
 def test_errors_keys_and_ids(store, views):
     queue = store.queue("q")
     failed, retried = queue.enqueue(1, unique_key="k'%"), queue.enqueue(2, serial_key="k'%")

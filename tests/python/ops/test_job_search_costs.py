@@ -15,6 +15,8 @@ from alkstore.ops.job_search import find_jobs
 from alkstore.web.pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, add_history, cost, deep_page, fill, filters, pages
 
+pytestmark = pytest.mark.slow
+
 BACKLOG = 20_000
 # The most that a page may cost: 1.5 times the measured value, and less than a scan.
 LIMITS = {"sqlite": 30_000, "postgres": 320}

@@ -63,6 +63,7 @@ def test_the_command_lists_a_slower_task_first(command):
     assert command("tasks", "q/tenant=acme")[0] == command("tasks", "--outbox")[0] == 2
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("slowed")
 def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     if engine == "postgres":
@@ -134,6 +135,7 @@ def test_the_overview_needs_no_grant_on_task_statistics(store, roles):
     assert ("slower" in page.text, "queue?queue=q" in page.links) == (False, True)
 
 
+@pytest.mark.slow
 def test_every_task_name_has_a_page(target, report, command):
     names = ["", " ", "(other)", "<script>'%s alkstore.x&a=#/", "\x1b[2J\n\u202e", "日" * 200]
     report(*({"task": name, "done": 1} for name in names))
@@ -145,6 +147,7 @@ def test_every_task_name_has_a_page(target, report, command):
     assert not {"\x1b", "\u202e"} & {*"".join(pages), *command("tasks")[1]}
 
 
+@pytest.mark.slow
 def test_empty_pages_and_invalid_parameters(installed_target):
     browser = client(web.app(installed_target))
     for path in ("tasks", "tasks?queue=%00", "task?queue=q&task=%00", "queue?queue=q"):

@@ -87,12 +87,14 @@ def run(tmp_path, store):
     return run
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "processes=1"])
 @pytest.mark.parametrize("setup", ["", "logging.basicConfig()"])
 def test_a_worker_in_a_program(run, target, setup, options):
     run(LIBRARY.format(setup=setup, options=options), "shop.py", target)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("setup", "body", "options", "status"),
     [
@@ -109,6 +111,7 @@ def test_the_worker_command(run, store, target, setup, body, options, status):
     run(program, "-m", "alkstore", "worker", "shop:app", "--burst", *options, status=status)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [[], ["--processes=1"]])
 def test_the_django_command_with_a_console_handler(run, tmp_path, target, options):
     (tmp_path / "manage.py").write_text("import shop\nif __name__ == '__main__': shop.main()")

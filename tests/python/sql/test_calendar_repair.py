@@ -12,6 +12,8 @@ import alkstore
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.machine_base import START
 
+pytestmark = pytest.mark.slow
+
 TABLES = {
     "schedules": ("_schedule", "__alkstore_schedule_2"),
     "schedule options": ("_schedule_detail", "__alkstore_schedule_detail"),

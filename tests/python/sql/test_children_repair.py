@@ -12,6 +12,8 @@ import pytest
 import alkstore
 from tests.python.helpers.lost_tables import lose
 
+pytestmark = pytest.mark.slow
+
 
 def create_batch(target: str) -> None:
     """Job 1 waits for job 2, and job 3 has been cancelled."""

@@ -12,6 +12,8 @@ from tests.python.helpers.erasure import dump, populate, search, step
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
+pytestmark = pytest.mark.slow
+
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 ACME = "q/tenant=acme"
 # These hold only a position, or are empty between calls.

@@ -1,7 +1,11 @@
 """[plans] A step of an erasure or a purge costs the same beside any number of tenants and jobs."""
 
+import pytest
+
 from tests.python.helpers.postgres_costs import fresh_session
 from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
+
+pytestmark = pytest.mark.slow
 
 # With n = 10, the first two delete 10 records, and the others only read their window.
 CALLS = (

@@ -5,6 +5,8 @@ import pytest
 from alkstore.ops.connections import connect_views
 from tests.python.helpers.job_mixes import add_history, cost, fill
 
+pytestmark = pytest.mark.slow
+
 BACKLOG = 20_000
 LIMITS = {"sqlite": 15_000, "postgres": 200}  # less than a scan
 TABLES = {

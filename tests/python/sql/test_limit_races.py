@@ -18,6 +18,8 @@ from tests.model.drivers import Postgres, Row, Sqlite
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 CLAIMERS = 8
 ROUNDS = 12
 SESSIONS = pytest.mark.parametrize(

@@ -6,6 +6,8 @@ import pytest
 from tests.python.helpers.postgres_costs import fresh_session
 from tests.python.helpers.sqlite_costs import StepCounter
 
+pytestmark = pytest.mark.slow
+
 QUEUE = "q/tenant=a"
 CALLS = ("cancel_batch{}('p', 1, 10)", "erase_tenant{}('a', 10)")
 
@@ -73,7 +75,6 @@ def test_the_child_of_a_locked_parent_keeps_its_predecessors(store, target, call
         )
 
 
-@pytest.mark.slow
 def test_a_step_costs_the_same_for_any_number_of_serial_jobs_on_sqlite():
     database = StepCounter()
     add = "INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)"
@@ -93,7 +94,6 @@ def test_a_step_costs_the_same_for_any_number_of_serial_jobs_on_sqlite():
     assert all(many[call] <= 1.3 * few[call] for call in CALLS), (few, many)
 
 
-@pytest.mark.slow
 def test_a_step_costs_the_same_for_any_number_of_serial_jobs_on_postgres(databases):
     def costs(jobs):
         session.run(f"""

@@ -5,9 +5,13 @@ import random
 from collections import Counter, defaultdict
 from datetime import datetime
 
+import pytest
+
 from tests.python.helpers.check_ins import check_in_tasks
 from tests.python.helpers.clock import START
 from tests.python.helpers.workers import execute
+
+pytestmark = pytest.mark.slow
 
 HOUR, DAY = 3600, 86400
 OUTCOMES = ("done", "retried", "failed")

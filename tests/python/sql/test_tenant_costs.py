@@ -15,6 +15,8 @@ from tests.python.helpers.clock import Clock
 from tests.python.helpers.postgres_costs import Session, fresh_session
 from tests.python.helpers.sqlite_costs import StepCounter
 
+pytestmark = pytest.mark.slow
+
 N = 20
 TENANTS = """(
     WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < {1})

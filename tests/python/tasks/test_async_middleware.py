@@ -70,6 +70,7 @@ def test_a_sync_enqueue_in_async_code_cannot_run_async_middleware(app):
     assert enqueued(task) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["coroutine", "thread"])
 def test_middleware_sees_a_time_limit_as_a_timeout_error(app, kind):
     errors, may_return = [], threading.Event()

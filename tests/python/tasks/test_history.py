@@ -67,6 +67,7 @@ def test_history_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
     assert stored(app) == [("smss", 60, None)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("burst", [False, True])
 def test_a_worker_prunes_history_even_in_a_queue_that_it_does_not_serve(installed_target, burst):
     clock = Clock(installed_target)

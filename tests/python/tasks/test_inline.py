@@ -212,6 +212,7 @@ def test_an_endless_chain_is_stopped(app, ran, monkeypatch):
     assert len(ran) == 30
 
 
+@pytest.mark.slow
 def test_tasks_join_the_callers_transaction(app, ran, note, engine, installed_target):
     app.history(keep_s=60)
 

@@ -177,6 +177,7 @@ def test_the_database_can_come_from_settings_that_are_loaded_after_import(sqlite
         assert len(enqueued(store, "default")) == 1
 
 
+@pytest.mark.slow
 def test_a_lifespan_that_does_not_end_is_named_in_the_log(engine_app, caplog, monkeypatch):
     monkeypatch.setattr("alkstore.worker.worker._SHUTDOWN_TIMEOUT_S", 0)
     stop, may_end = alkstore.StopToken(), threading.Event()

@@ -51,6 +51,7 @@ def test_each_job_gets_a_copy_of_the_lifespans_context(kind, lifespan, notes, mo
     assert context[client] == "caller"
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", IN_PROCESS)
 @pytest.mark.parametrize("lifespan", ["asyncio_group", "anyio_group"])
 def test_a_failed_background_task_stops_the_worker(kind, lifespan, notes, monkeypatch, caplog):
@@ -75,6 +76,7 @@ def test_a_sync_job_that_fails_after_the_lifespan_is_released():
     assert drain(app) == 1
 
 
+@pytest.mark.slow
 def test_a_thread_that_times_out_after_the_lifespan_is_released(store):
     queue, may_end = store.queue("q", max_attempts=1), threading.Event()
 
@@ -89,6 +91,7 @@ def test_a_thread_that_times_out_after_the_lifespan_is_released(store):
     assert enqueued(store, queue) == [{}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("kind", ["run", "drain", "adrain"])
 def test_a_job_that_waits_for_the_failed_lifespan_is_released(kind):
     use_async.enqueue(1, hangs=True)
@@ -97,6 +100,7 @@ def test_a_job_that_waits_for_the_failed_lifespan_is_released(kind):
     assert drain(app) == 1
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hangs", [False, True])
 def test_a_child_whose_lifespan_fails_is_replaced(hangs, notes, caplog):
     use_async.enqueue(1, hangs)
@@ -128,6 +132,7 @@ def test_a_background_task_that_fails_at_once_fails_the_startup():
         worker.run()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("hangs", [False, True])
 def test_a_lifespan_that_hides_its_failure_still_stops_the_worker(hangs, monkeypatch):
     monkeypatch.setattr("alkstore.worker.worker._SHUTDOWN_TIMEOUT_S", 0)

@@ -56,6 +56,7 @@ def test_declaring_checks_the_queue_and_opens_no_database(tmp_path):
     assert list(tmp_path.iterdir()) == []
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("scheduler", [True, False])
 def test_the_first_job_is_limited(engine_app, scheduler):
     task, runs = declare(engine_app, concurrency=1000, rate=1_000_000, per_s=timedelta(minutes=1))
@@ -116,6 +117,7 @@ def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
     assert [app.store.queue(name).get_limit().rate for name in ("sms", "smss")] == [1, 2]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("shared", [False, True])
 def test_a_worker_role_needs_the_limit_to_be_stored(roles, caplog, shared):
     with closing(App(roles.create("worker"))) as app, closing(App(roles.pg_url)) as owner:

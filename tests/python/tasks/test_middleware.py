@@ -100,6 +100,7 @@ def test_a_job_without_valid_trace_headers_starts_a_trace(app, tracing, metadata
     assert (span.name, span.parent) == ("process mail", None)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("source", ["sync", "async", "middleware"])
 def test_a_snooze_is_not_a_failure(app, tracing, source, caplog):
     _, finished = tracing

@@ -56,6 +56,7 @@ def test_a_newer_worker_runs_what_an_older_one_released(
     assert jobs() == [None] * len(NEWER)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("age_s", "releases"), [(2880, 12), (86_400, 10)])
 def test_jobs_wait_for_an_hour_and_at_least_ten_times(
     engine_app, installed_target, age_s, releases

@@ -9,6 +9,8 @@ from alkstore import Worker
 from alkstore.testing import drain
 from tests.python.helpers.clock import Clock
 
+pytestmark = pytest.mark.slow
+
 # Setting the clock back makes the claim valid again, as a heartbeat with a slow commit does.
 SCRIPT = """
 import sys

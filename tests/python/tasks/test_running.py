@@ -181,6 +181,7 @@ def test_a_task_has_its_own_time_limit(app):
     assert "longer than 0.01 s" in app.store.queue("default").dead_jobs()[0].last_error
 
 
+@pytest.mark.slow
 def test_cancelling_stops_a_running_coroutine(app):
     events = []
 

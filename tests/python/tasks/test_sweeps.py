@@ -33,6 +33,7 @@ def enqueue_batch(app, tenant=None, **child_options):
     return runs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenant", [None, "acme"])
 def test_the_parent_of_an_expired_child_runs(engine_app, clock, run, tenant):
     runs = enqueue_batch(engine_app, tenant, expires_s=5)
@@ -41,6 +42,7 @@ def test_the_parent_of_an_expired_child_runs(engine_app, clock, run, tenant):
     assert runs == ["parent"]
 
 
+@pytest.mark.slow
 def test_a_child_may_expire_while_other_jobs_run(engine_app, clock, run):
     runs = enqueue_batch(engine_app, "acme", expires_s=5)
     engine_app.store.queue("b").pause()
@@ -49,6 +51,7 @@ def test_a_child_may_expire_while_other_jobs_run(engine_app, clock, run):
     assert runs == ["parent"]
 
 
+@pytest.mark.slow
 def test_the_first_sweep_precedes_the_first_job(engine_app, clock, run):
     states = []
     task = engine_app.task(lambda: states.append(task.get_job(expired).state), name="look")
@@ -59,6 +62,7 @@ def test_the_first_sweep_precedes_the_first_job(engine_app, clock, run):
     assert states == ["dead"]
 
 
+@pytest.mark.slow
 def test_the_parent_of_a_child_that_a_claim_dead_letters_runs(engine_app, clock, run):
     runs = enqueue_batch(engine_app, "acme", max_attempts=1, visibility_timeout_s=5)
     assert engine_app.store.queue("b").tenant("acme").claim_one("crashes")
@@ -82,6 +86,7 @@ def test_a_worker_sweeps_every_minute_by_default(app):
     assert app.worker().sweep_s == 60
 
 
+@pytest.mark.slow
 def test_a_role_that_may_not_sweep_still_runs_jobs(roles, run, caplog):
     url = roles.create("worker", "producer", "viewer")
     role = psycopg.conninfo.conninfo_to_dict(url)["user"]
@@ -93,6 +98,7 @@ def test_a_role_that_may_not_sweep_still_runs_jobs(roles, run, caplog):
     assert "sweep failed: permission denied for function sweep_expired" in caplog.text
 
 
+@pytest.mark.slow
 def test_an_expired_child_that_is_locked_is_left_for_the_next_run(pg_url, run):
     clock = Clock(pg_url)
     with closing(App(pg_url)) as app:

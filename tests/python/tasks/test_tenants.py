@@ -215,6 +215,7 @@ def test_a_worker_role_needs_the_limit_to_be_stored(roles):
         assert runs == [("acme", 0)]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run", [burst, drain])
 def test_tenants_are_parents_and_children(engine_app, run):
     deliver, runs = declare(engine_app)
@@ -231,6 +232,7 @@ def test_tenants_are_parents_and_children(engine_app, run):
     assert (set(runs[:2]), runs[2:]) == ({(None, 1), ("initech", 2)}, [("acme", 3)])
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("run", [burst, drain])
 def test_history_and_on_dead_cover_tenants(engine_app, run):
     app, deaths = engine_app, []

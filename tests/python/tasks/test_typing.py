@@ -6,6 +6,8 @@ import pytest
 
 from tests.python.helpers.type_checkers import CHECKERS, type_errors
 
+pytestmark = pytest.mark.slow
+
 PROGRAM = """
 import sqlite3
 from collections.abc import Coroutine, Iterator

@@ -14,6 +14,8 @@ from alkstore.engines.installers import installer
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.fuzzer import Fuzzer, PostgresFuzzer, SqliteFuzzer, prepare
 
+pytestmark = pytest.mark.slow
+
 INPUTS = int(os.environ.get("INPUTS", "2000"))
 
 

@@ -8,6 +8,8 @@ from tests.python.helpers import case_files
 from tests.python.helpers.case_files import run_cases
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 # Starts each case when a file with its number appears.
 STEPS = """
 import os, time

@@ -8,6 +8,8 @@ import pytest
 
 from tests.lint import contract_coverage
 
+pytestmark = pytest.mark.slow
+
 IDS = ["ack", "wake"]
 POSTGRES = ["[ack] it goes", "[ack] on PostgreSQL", "[wake] it rings"]
 SQLITE = ["[ack] it goes"]

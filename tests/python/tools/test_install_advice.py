@@ -8,6 +8,8 @@ import pytest
 
 import alkstore
 
+pytestmark = pytest.mark.slow
+
 BY_NAME = re.compile(r"""(pip|pipx) install (-\S+ )*['"]?alkstore|alkstore\[\w+(,\w+)*\]""")
 
 

@@ -9,6 +9,8 @@ import pytest
 from tests.harness.releases import installer
 from tests.lint import citus
 
+pytestmark = pytest.mark.slow
+
 SCHEMA = """\
 CREATE TABLE alkstore._job (id bigint, timeout_s bigint, due_at timestamptz);
 CREATE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql AS $$ SELECT now() $$;

@@ -19,6 +19,8 @@ from alkstore.ops.artifacts import BREAKPOINT, migration_script
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.commands import failure, run
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 # Tools look for these without parsing the SQL, so they count in comments and strings too.

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.generate import schema_dump
+
+pytestmark = pytest.mark.slow
 
 
 def test_dumps_of_different_postgres_versions_normalize_to_the_same_text() -> None:

@@ -11,6 +11,8 @@ import pytest
 from tests.python.helpers.torture_journals import NOW, Scenario
 from tests.torture.journal import Aborted, read
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:

@@ -23,6 +23,8 @@ from tests.torture.audit_schedules import check_schedules
 from tests.torture.database import call_sql, open_driver
 from tests.torture.journal import Call
 
+pytestmark = pytest.mark.slow
+
 DEBOUNCED = {"unique_key": "d", "debounce_s": 1}
 SERIAL = {"serial_key": "s"}
 

@@ -18,6 +18,8 @@ from tests.torture.batch_workload import Batcher, remove_batches
 from tests.torture.history import History
 from tests.torture.journal import read
 
+pytestmark = pytest.mark.slow
+
 CHILD_ID = 2
 EARLY = "parent p started before its child c had ended"
 TWICE = "parent p was started twice"

@@ -10,6 +10,8 @@ from tests.python.helpers.torture_journals import Scenario
 from tests.torture.audit_handlers import KILLED
 from tests.torture.database import OUTBOX_QUEUE, PROCESS_QUEUE
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:

@@ -8,6 +8,8 @@ import pytest
 
 from tests.python.helpers.torture_journals import Scenario
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:

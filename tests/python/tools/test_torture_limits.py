@@ -13,6 +13,8 @@ import pytest
 
 from tests.python.helpers.torture_journals import NOW, Scenario
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:

@@ -13,6 +13,8 @@ from tests.python.helpers.torture_journals import NOW, Scenario
 from tests.torture.journal import Aborted
 from tests.torture.sql_workload import payload
 
+pytestmark = pytest.mark.slow
+
 # A queue of the SQL workload with history, one with notices, and one of a Worker with both
 RECORDED, NOTIFYING, SERVED = "b", "c", "served"
 

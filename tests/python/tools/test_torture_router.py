@@ -9,6 +9,8 @@ import pytest
 from tests.torture.audit_router import MOVED, NEW_TENANTS, audit
 from tests.torture.journal import Call
 
+pytestmark = pytest.mark.slow
+
 
 def job(
     token: int,

@@ -11,6 +11,8 @@ from tests.python.helpers.torture_journals import Scenario
 from tests.torture.journal import Aborted
 from tests.torture.stream_workload import CONSUMERS
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:

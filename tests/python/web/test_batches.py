@@ -1,5 +1,7 @@
 """The Batches page, and the reasons why a batch waits."""
 
+import pytest
+
 from alkstore.web import batch_pages, pages
 from tests.python.helpers.batches import add_children, batch
 from tests.python.helpers.check_ins import check_in
@@ -48,6 +50,7 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
     assert "Only a part of this large batch was examined" in seen(target, "/job?id=1").text
 
 
+@pytest.mark.slow
 def test_batches_are_listed_by_state_with_their_progress(store, target, monkeypatch):
     def listed(query):
         return [row[:3] for row in seen(target, f"/batches?{query}").rows[1:]]

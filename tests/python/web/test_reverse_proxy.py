@@ -19,6 +19,8 @@ from tests.harness.server import free_port
 from tests.harness.unpacked_programs import program
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 PAGE = (Path(__file__).parents[3] / "docs/operations/dashboard.md").read_text()
 [SNIPPET] = re.findall(r"```nginx\n(.*?)```", PAGE, re.DOTALL)
 KEEP_PREFIX = SNIPPET.replace(":8760/;", ":8760;")

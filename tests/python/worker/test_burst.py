@@ -49,6 +49,7 @@ def test_a_plain_worker_sweeps_only_with_sweep_s(store, clock):
     assert is_gone(store.queue("a"), parent)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("name", ["b", "b/tenant=acme"])
 def test_a_child_may_expire_behind_a_limit(store, silent, name):
     children = store.queue(name)
@@ -59,6 +60,7 @@ def test_a_child_may_expire_behind_a_limit(store, silent, name):
     assert is_gone(store.queue("a"), parent)
 
 
+@pytest.mark.slow
 def test_a_limit_may_hold_back_the_parent_after_the_last_sweep(store, silent):
     parents, children = store.queue("a"), store.queue("b")
     parents.set_limit(rate=1, per_s=4)
@@ -70,6 +72,7 @@ def test_a_limit_may_hold_back_the_parent_after_the_last_sweep(store, silent):
     assert is_gone(parents, parent)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(
     ("error", "failures", "commits"),
     [(Busy, 1, False), (Unavailable, 4, False), (Unavailable, 1, True)],
@@ -93,6 +96,7 @@ def test_the_last_sweep_is_retried(store, clock, silent, monkeypatch, error, fai
     assert is_gone(parents, parent)
 
 
+@pytest.mark.slow
 def test_the_worker_waits_for_its_periodic_sweep(store, clock, monkeypatch):
     parents, sweep = store.queue("a").tenant("acme"), batches.sweep
     parent = add_parent(parents, store.queue("b"), expires_s=5)
@@ -118,6 +122,7 @@ def test_the_worker_waits_for_its_periodic_sweep(store, clock, monkeypatch):
     assert is_gone(parents, slow, parent)
 
 
+@pytest.mark.slow
 def test_an_open_write_transaction_does_not_keep_an_idle_worker_running(sqlite_path, caplog):
     with alkstore.open(sqlite_path, busy_timeout_s=0.01) as store, locked(str(sqlite_path)):
         burst(store, sweep_s=LONG_S)

@@ -15,6 +15,8 @@ from tests.python.helpers.process_handlers import FOLDER_VARIABLE, is_alive, not
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[3]
 
 WORKER = """

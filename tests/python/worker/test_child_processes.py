@@ -30,6 +30,8 @@ from tests.python.helpers.workers import (
     warnings,
 )
 
+pytestmark = pytest.mark.slow
+
 sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
 
 

@@ -134,6 +134,7 @@ def test_an_async_outbox_runs_its_handler_on_the_callers_event_loop(store: Store
     awaited._threads.shutdown()
 
 
+@pytest.mark.slow
 def test_sync_and_async_handlers_share_the_concurrency_limit(
     store: Store, either: Either, engine: str, gate: Gate
 ) -> None:
@@ -148,6 +149,7 @@ def test_sync_and_async_handlers_share_the_concurrency_limit(
         until(lambda: is_gone(plain, *jobs) and is_gone(awaited, *jobs))
 
 
+@pytest.mark.slow
 def test_a_backlog_of_sync_jobs_does_not_starve_async_handlers(
     store: Store, either: Either
 ) -> None:
@@ -167,6 +169,7 @@ def test_a_backlog_of_sync_jobs_does_not_starve_async_handlers(
 # -- outcomes --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_any_exception_from_an_async_handler_is_recorded(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -190,6 +193,7 @@ def test_any_exception_from_an_async_handler_is_recorded(
     assert told == [text for _, text in endings]
 
 
+@pytest.mark.slow
 def test_retry_sets_the_delay_and_fail_moves_the_job_to_the_dead_letter_queue(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -222,6 +226,7 @@ class Sender:
         await self.send("by call", job)
 
 
+@pytest.mark.slow
 def test_async_partials_methods_and_callable_objects_are_awaited(
     store: Store, either: Either
 ) -> None:
@@ -244,6 +249,7 @@ def test_async_partials_methods_and_callable_objects_are_awaited(
     ]
 
 
+@pytest.mark.slow
 def test_async_handlers_get_async_handles_and_sync_handlers_get_sync_handles(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -282,6 +288,7 @@ def test_async_handlers_get_async_handles_and_sync_handlers_get_sync_handles(
     assert warnings(caplog) == []
 
 
+@pytest.mark.slow
 def test_heartbeats_extend_the_lease_of_an_async_handler(store: Store, either: Either) -> None:
     queue, gate = store.queue("q", visibility_timeout_s=2), AsyncGate()
     job_id = queue.enqueue(1)
@@ -296,6 +303,7 @@ def test_heartbeats_extend_the_lease_of_an_async_handler(store: Store, either: E
 # -- timeouts --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_a_timed_out_async_handler_is_cancelled_and_its_job_retried(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -350,6 +358,7 @@ def test_the_job_of_an_uninterruptible_handler_is_retried_after_the_timeout(
 # -- shutdown --------------------------------------------------------------------------------------
 
 
+@pytest.mark.slow
 def test_graceful_shutdown_lets_async_handlers_finish(
     store: Store, either: Either, engine: str
 ) -> None:
@@ -364,6 +373,7 @@ def test_graceful_shutdown_lets_async_handlers_finish(
     assert count(store, engine, "state = 'pending' AND attempts = released") == 3
 
 
+@pytest.mark.slow
 def test_the_drain_timeout_cancels_async_handlers_and_releases_their_jobs(
     store: Store, either: Either, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -458,6 +468,7 @@ def test_event_loop_shutdown_releases_the_job_without_using_an_attempt(
     ]
 
 
+@pytest.mark.slow
 def test_ctrl_c_cancels_coroutines_and_releases_everything(store: Store, engine: str) -> None:
     queue, gate = store.queue("q"), AsyncGate()
     jobs = queue.enqueue_batch(range(20))
@@ -499,6 +510,7 @@ def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target: str) 
     assert [(job.state, job.released) for job in jobs if job] == [("pending", 1)] * 5
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [None, Fail("given up")])
 def test_a_handler_that_cancels_its_task_as_it_ends_has_one_outcome(store, error, caplog):
     queue = store.queue("q")

@@ -56,6 +56,7 @@ def test_an_invalid_delay_keeps_the_error_of_the_handler(delay, caplog):
     assert warnings(caplog)[-1].endswith("using the job's backoff instead")
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("setting", ["poll_s", "drain_s", "timeout_s", "sweep_s"])
 def test_worker_settings_take_any_duration(setting):
     with alkstore.open(":memory:") as store:

@@ -26,6 +26,7 @@ def test_queues_take_turns_when_there_is_capacity_for_one_job(store: Store) -> N
     assert "".join(done) == "abc" * 10
 
 
+@pytest.mark.slow
 def test_a_claim_that_is_too_large_is_retried_in_smaller_batches(
     store: Store, engine: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:

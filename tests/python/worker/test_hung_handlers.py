@@ -91,6 +91,7 @@ def test_a_worker_exits_if_a_serial_key_stays_blocked(local, gate, monkeypatch):
     assert record(local.queue("q"), job_id).state == "processing"
 
 
+@pytest.mark.slow
 def test_a_worker_exits_if_its_event_loop_stays_blocked(loop_kind, local, gate, monkeypatch):
     async def blocks(job):
         gate(job)

@@ -60,6 +60,7 @@ def test_an_idle_worker_sends_one_statement_every_two_seconds(store, monkeypatch
     assert Consumer(store, monkeypatch).run(60) == 30
 
 
+@pytest.mark.slow
 def test_the_first_tenant_waits_two_seconds_and_later_ones_a_second(store, monkeypatch):
     consumer = Consumer(store, monkeypatch)
     store.queue("q").tenant("a").enqueue("first")
@@ -72,6 +73,7 @@ def test_the_first_tenant_waits_two_seconds_and_later_ones_a_second(store, monke
     assert consumer.payloads == ["first", "b", "c"]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("poll_s", [1, 5])
 def test_a_job_without_a_notification_starts_within_poll_s(store, monkeypatch, poll_s):
     consumer = Consumer(store, monkeypatch, poll_s)

@@ -91,6 +91,7 @@ def test_an_unreadable_row_is_logged_as_a_failed_claim(
     assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
 
 
+@pytest.mark.slow
 def test_the_lease_deadline_is_measured_from_the_start_of_the_call(
     store: Store, session: Session, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -11,6 +11,8 @@ import alkstore
 from alkstore import Worker
 from alkstore.testing import drain
 
+pytestmark = pytest.mark.slow
+
 tenant = ContextVar("tenant", default="unset")
 
 

@@ -52,6 +52,7 @@ def test_a_delayed_claim_is_confirmed_and_its_job_runs(store, delay_first_claim,
     assert (job.id, job.attempt) == (job_id, 1)
 
 
+@pytest.mark.slow
 @CONSUMERS
 def test_a_claim_that_lapsed_before_its_job_started_is_not_counted(
     store, clock, delay_first_claim, consumer
@@ -62,6 +63,7 @@ def test_a_claim_that_lapsed_before_its_job_started_is_not_counted(
     assert (job.id, job.attempt, job.counted_attempt) == (job_id, 2, 1)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [{"serial_key": "k"}, {"max_attempts": 1}])
 def test_a_job_that_cannot_be_prefetched_does_not_pause_a_busy_worker(
     store, gate, monkeypatch, options
@@ -79,6 +81,7 @@ def test_a_job_that_cannot_be_prefetched_does_not_pause_a_busy_worker(
     assert [(job.id, job.counted_attempt) for job in ran] == [(job_id, 1) for job_id in jobs]
 
 
+@pytest.mark.slow
 def test_a_worker_stops_waiting_for_a_job_that_another_runs_alone(store, clock, gate, monkeypatch):
     monkeypatch.setattr(dispatcher, "_ALONE_WAIT_S", LONG_S)
     stops, run_round = [], store._calls.run_round

@@ -39,6 +39,7 @@ def test_a_job_that_must_run_alone_waits_for_running_jobs(store: Store, gate: Ga
     assert sorted(gate.begun) == [first, *behind]
 
 
+@pytest.mark.slow
 def test_jobs_that_must_run_alone_wait_for_a_long_job_only_once(
     store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -59,6 +60,7 @@ def test_jobs_that_must_run_alone_wait_for_a_long_job_only_once(
         gate.open()
 
 
+@pytest.mark.slow
 def test_single_attempt_jobs_are_not_prefetched(store: Store, engine: str) -> None:
     queue = store.queue("q", max_attempts=1)
     before = store.queue("q").enqueue_batch([1] * 30)

@@ -104,6 +104,7 @@ def test_jobs_with_a_serial_key_are_not_prefetched(store: Store, engine: str) ->
     assert most <= 2  # one finished job can be waiting for its ack
 
 
+@pytest.mark.slow
 def test_long_jobs_are_not_prefetched(store: Store, engine: str) -> None:
     queue = store.queue("q")
     jobs = queue.enqueue_batch(range(8))

@@ -17,6 +17,8 @@ from alkstore import Store
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, is_gone, record
 
+pytestmark = pytest.mark.slow
+
 # Logs the start and end of each job to a file. The payload is the job's run time
 # in seconds.
 PROGRAM = """

@@ -39,6 +39,8 @@ from tests.python.helpers.workers import (
     warnings,
 )
 
+pytestmark = pytest.mark.slow
+
 # -- what a handler raises or returns -------------------------------------------------------------
 
 

@@ -71,6 +71,7 @@ def test_a_round_reports_why_each_claim_stopped(store):
     assert [result.stopped_by.get(queue) for queue in wanted] == ["capacity", "capacity", None]
 
 
+@pytest.mark.slow
 def test_a_job_that_must_run_alone_shares_no_round(store, clock):
     poison = store.queue("a", visibility_timeout_s=LONG_S).enqueue(1, max_attempts=2)
     store.queue("a").claim_one("crashes")

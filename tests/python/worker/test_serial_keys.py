@@ -99,6 +99,7 @@ def test_prefetch_keys_needs_prefetching(store):
         Worker(store, {"q": print}, prefetch=0, prefetch_keys=True)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("is_noticed", [False, True], ids=["unnoticed", "after a heartbeat"])
 def test_cancelling_a_prefetched_job_frees_its_key(
     store, gate, always_prefetch, monkeypatch, is_noticed
@@ -122,6 +123,7 @@ def test_cancelling_a_prefetched_job_frees_its_key(
     assert gate.begun == ([first, *later] if is_noticed else [first, cancelled, *later])
 
 
+@pytest.mark.slow
 def test_a_change_runs_after_the_prefetched_job_that_it_could_not_replace(
     store, target, gate, always_prefetch
 ):

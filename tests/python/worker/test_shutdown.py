@@ -177,6 +177,7 @@ def test_a_drain_timeout_of_zero_releases_running_jobs_immediately(
     assert record(queue, job_id).state == "pending"
 
 
+@pytest.mark.slow
 def test_shutdown_without_a_drain_timeout_waits_for_the_handler(store: Store, gate: Gate) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
     job_id = queue.enqueue(1)
@@ -239,6 +240,7 @@ def thread_names() -> list[str]:
     return [thread.name for thread in threading.enumerate()]
 
 
+@pytest.mark.slow
 def test_ctrl_c_releases_everything(store: Store, engine: str) -> None:
     queue = store.queue("q")
     queue.enqueue_batch(range(20))

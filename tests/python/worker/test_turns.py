@@ -69,6 +69,7 @@ def serving(store, *queues, **options):
         yield served
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize(("tenants", "other_tenants"), [(900, 0), (100, 3)])
 @pytest.mark.parametrize(
     ("concurrency", "prefetch", "jobs"), [(1, 0, 100), (50, 0, 800), (1, 20, 500), (50, 50, 1700)]
@@ -83,6 +84,7 @@ def test_busy_base_queues_get_equal_shares(
     assert 0.45 <= sum(queue[0] == "a" for queue in served[:jobs]) / jobs <= 0.55
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenant", ["new", NOTICE_TENANT])
 def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
     store, gate, asked, monkeypatch, tenant
@@ -98,6 +100,7 @@ def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
     assert gate.begun.index(job_id) <= 3
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("concurrency", [1, 20])
 def test_tenants_and_their_base_queue_take_turns_at_a_shared_slot(store, concurrency):
     fill(store, "q", 4, 10)
@@ -107,6 +110,7 @@ def test_tenants_and_their_base_queue_take_turns_at_a_shared_slot(store, concurr
     assert sorted(Counter(served[:40]).values()) == [8] * 5
 
 
+@pytest.mark.slow
 def test_tenants_take_turns_at_a_shared_rate_of_one(store):
     fill(store, "q", 3, 10).set_shared_limit(rate=1)
     with serving(store, "q", concurrency=10) as served:
@@ -114,6 +118,7 @@ def test_tenants_take_turns_at_a_shared_rate_of_one(store):
     assert len(set(served[:3])) == 3
 
 
+@pytest.mark.slow
 def test_each_allowance_of_a_shared_rate_is_divided(store):
     fill(store, "q", 3, 100).set_shared_limit(rate=12)
     with serving(store, "q", concurrency=50) as served:
@@ -121,6 +126,7 @@ def test_each_allowance_of_a_shared_rate_is_divided(store):
     assert len(set(served[24:36])) == 3
 
 
+@pytest.mark.slow
 def test_workers_fill_the_shared_slots_and_serve_every_tenant(store, target, gate):
     fill(store, "q", 10, 30).set_shared_limit(concurrency=5)
     served = []
@@ -141,6 +147,7 @@ def test_workers_fill_the_shared_slots_and_serve_every_tenant(store, target, gat
     assert min(counts.values()) >= 9
 
 
+@pytest.mark.slow
 def test_tenants_wait_together_for_a_shared_limit_which_holds_nothing_else(store, asked):
     queue = fill(store, "q", 300, 1)
     queue.set_shared_limit(rate=1, per_s=3600)
@@ -154,6 +161,7 @@ def test_tenants_wait_together_for_a_shared_limit_which_holds_nothing_else(store
         until(lambda: len(served) == 302)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("engine", ["postgres"])
 def test_an_open_claim_under_a_shared_limit_does_not_cause_a_claim_for_each_tenant(
     store, target, asked
@@ -168,6 +176,7 @@ def test_an_open_claim_under_a_shared_limit_does_not_cause_a_claim_for_each_tena
             until(lambda: len(served) == 499)
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("tenants", [0, 2])
 def test_a_burst_waits_for_a_shared_rate(store, tenants):
     served = []
@@ -176,6 +185,7 @@ def test_a_burst_waits_for_a_shared_rate(store, tenants):
     assert len(served) == 2
 
 
+@pytest.mark.slow
 def test_a_burst_does_not_wait_for_a_shared_limit_that_holds_no_job(store, asked):
     served, queue = [], fill(store, "q", 1, 1)
     queue.set_shared_limit(rate=1, per_s=3600)
@@ -185,6 +195,7 @@ def test_a_burst_does_not_wait_for_a_shared_limit_that_holds_no_job(store, asked
     assert len(served) == 1
 
 
+@pytest.mark.slow
 def test_a_listing_polls_only_a_few_held_tenants(store, asked):
     queue = fill(store, "q", 100, 2)
     queue.set_limit(rate=1, per_s=3600, per_tenant=True)

@@ -212,6 +212,7 @@ def test_a_job_is_retried_if_its_handlers_ack_is_rolled_back(store: Store) -> No
     assert (job.state, job.retry_error) == ("pending", "ValueError: the work could not be stored")
 
 
+@pytest.mark.slow
 def test_a_job_cancelled_while_running_logs_one_warning(
     store: Store, gate: Gate, caplog: pytest.LogCaptureFixture, monkeypatch: pytest.MonkeyPatch
 ) -> None:

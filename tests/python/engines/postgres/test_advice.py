@@ -64,6 +64,7 @@ def test_a_role_without_any_grant_is_told_about_the_grant_functions(roles):
         alkstore.open(roles.create())
 
 
+@pytest.mark.slow
 def test_the_worker_log_names_the_grant_function(roles, caplog):
     with alkstore.open(roles.create("producer")) as store, running(store, {"q": print}):
         until(lambda: "; grant the role access with alkstore.grant_worker; " in caplog.text)

@@ -22,6 +22,8 @@ from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, is_gone, running, until_heartbeat
 
+pytestmark = pytest.mark.slow
+
 SOON_S = 10.0  # well below the 30 s timeouts; these calls take 1 or 2 s on an idle machine
 
 

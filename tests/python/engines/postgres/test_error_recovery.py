@@ -23,9 +23,12 @@ FAILURES = 3  # how often each call fails before it succeeds
 CANCELLED, IO_ERROR, NO_MEMORY, INTERNAL, READ_ONLY = "57014", "58030", "53200", "XX000", "25006"
 
 # The errors with which each call fails, in order.
-pytestmark = pytest.mark.parametrize(
-    "codes", [(CANCELLED, IO_ERROR, INTERNAL), (INTERNAL, NO_MEMORY, READ_ONLY)], ids="-".join
-)
+pytestmark = [
+    pytest.mark.slow,
+    pytest.mark.parametrize(
+        "codes", [(CANCELLED, IO_ERROR, INTERNAL), (INTERNAL, NO_MEMORY, READ_ONLY)], ids="-".join
+    ),
+]
 
 
 @pytest.fixture

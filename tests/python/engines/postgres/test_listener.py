@@ -54,6 +54,7 @@ def test_a_job_enqueued_before_listen_is_found_when_it_commits(
             consumer.expect(1, 2)
 
 
+@pytest.mark.slow
 def test_the_listener_polls_while_the_notify_lock_is_contended(
     seen: ConsumerSpy, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -97,6 +98,7 @@ def test_the_listener_polls_while_the_notify_lock_is_contended(
             until(lambda: len(consumer.jobs) == 8)
 
 
+@pytest.mark.slow
 def test_jobs_are_found_while_another_session_holds_the_advisory_lock_of_a_queue(
     store: Store, pg_url: str, seen: ConsumerSpy
 ) -> None:
@@ -115,6 +117,7 @@ def test_jobs_are_found_while_another_session_holds_the_advisory_lock_of_a_queue
             until(lambda: stranger.execute(ASKED).fetchone() == (10,))
 
 
+@pytest.mark.slow
 def test_no_wake_up_is_lost_while_queues_are_muted_and_unmuted(
     store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -159,6 +162,7 @@ def test_listening_on_many_queues_starts_and_stops_in_a_few_statements(
         assert len(statements) <= 8
 
 
+@pytest.mark.slow
 def test_a_refused_queue_leaves_no_extra_requests_behind(store: Store, pg_url: str) -> None:
     with (
         observer(pg_url) as stranger,

@@ -28,6 +28,8 @@ from tests.python.helpers.workers import (
     warnings,
 )
 
+pytestmark = pytest.mark.slow
+
 no_pgbouncer = pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
 
 

@@ -16,6 +16,8 @@ from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, Running, record, warnings
 
+pytestmark = pytest.mark.slow
+
 SHUTDOWN_S = 1.0
 
 

@@ -25,6 +25,8 @@ from tests.python.helpers.manual import ROOT, blocks, run_python
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate, is_gone, running
 
+pytestmark = pytest.mark.slow
+
 PAGE = (ROOT / "docs/operations/failover.md").read_text()
 LOOKS = [
     *(("doctor",), ("workers",), ("stats",), ("metrics",), ("jobs", "emails"), ("dead", "emails")),

@@ -36,6 +36,8 @@ from tests.python.helpers.workers import (
     warnings,
 )
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def pg_store(pg_url: str) -> Iterator[Store]:

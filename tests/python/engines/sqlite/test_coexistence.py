@@ -161,6 +161,7 @@ if sys.version_info >= (3, 12):
     MODES += [{"autocommit": True}, {"autocommit": False}]
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("mode", MODES, ids=str)
 def test_calls_follow_the_mode_of_the_connection(
     business: Path, queue: Queue, mode: dict[str, Any]

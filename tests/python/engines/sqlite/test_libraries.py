@@ -16,6 +16,8 @@ import alkstore
 from alkstore import Queue
 from tests.python.helpers.shared_sqlite import ENQUEUE, connect, queued, rows, run
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def queue(business: Path) -> Iterator[Queue]:

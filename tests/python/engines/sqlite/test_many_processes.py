@@ -15,6 +15,8 @@ import alkstore
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 FORK = multiprocessing.get_context("fork")
 PATIENCE_S = 600  # SQLite does not grant the write lock in arrival order
 

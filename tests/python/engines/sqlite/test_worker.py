@@ -61,6 +61,7 @@ def test_a_worker_recovers_from_a_locked_database(
     assert [text for text in warnings(caplog) if text.startswith("job ")] == []
 
 
+@pytest.mark.slow
 def test_shutdown_finishes_while_the_database_is_locked(
     sqlite_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -86,6 +87,7 @@ def test_shutdown_finishes_while_the_database_is_locked(
     assert told in warnings(caplog)
 
 
+@pytest.mark.slow
 def test_heartbeats_run_between_the_transactions_of_a_handler(sqlite_path: Path) -> None:
     begun: list[int] = []
 
@@ -107,6 +109,7 @@ def test_heartbeats_run_between_the_transactions_of_a_handler(sqlite_path: Path)
     assert begun == [job_id]
 
 
+@pytest.mark.slow
 def test_a_worker_runs_on_an_in_memory_database() -> None:
     with alkstore.open(":memory:") as store:
         queue = store.queue("q", visibility_timeout_s=2)
@@ -132,6 +135,7 @@ def busy_threads() -> Iterator[None]:
     sys.setswitchinterval(before)
 
 
+@pytest.mark.slow
 @pytest.mark.usefixtures("busy_threads")
 def test_shutdown_at_any_moment_loses_no_ack_and_leaves_no_job_claimed() -> None:
     """Each iteration starts the shutdown at a different job."""

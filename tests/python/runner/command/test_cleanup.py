@@ -124,6 +124,7 @@ def started(folder, api, middleware):
             worker.kill()
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("middleware", [pytest.param("plain", marks=pytest.mark.slow), "awaiting"])
 @pytest.mark.parametrize("api", PROGRAMS)
 def test_a_task_cleans_up_and_middleware_sees_the_failure(queue, tmp_path, api, middleware):

@@ -208,6 +208,7 @@ def assert_stays_unready(get):
         time.sleep(0.03)
 
 
+@pytest.mark.slow
 def test_a_worker_is_unready_while_sqlite_is_read_only(project):
     _, get = start(project, source=READ_ONLY_SQLITE + PATIENT)
     (project.directory / "read-only").touch()
@@ -240,6 +241,7 @@ def test_an_address_that_is_in_use_ends_the_worker_before_any_claim(project):
     assert project.store.queue("default").get_job(job_id).attempts == 0
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("options", [("--health", "8080"), ("--worker-id", "")])
 def test_an_invalid_address_or_worker_id_is_a_usage_error(project, options):
     worker = project.start(*options)

@@ -28,6 +28,7 @@ def test_the_first_job_is_limited_and_can_snooze(project, option):
     assert project.store.queue("sms").get_job(job_id).state == "pending"
 
 
+@pytest.mark.slow
 def test_reload_stores_a_changed_limit(project):
     project.write(LIMITED.format(3))
     worker = project.start("--reload")
@@ -39,6 +40,7 @@ def test_reload_stores_a_changed_limit(project):
     assert worker.status() == 0
 
 
+@pytest.mark.slow
 def test_a_worker_that_cannot_store_its_limit_exits(pg_project, roles):
     pg_project.write(LIMITED.format(3))
     job_id = pg_project.enqueue("send", queue="sms")

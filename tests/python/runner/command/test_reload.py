@@ -3,6 +3,8 @@
 import re
 import signal
 
+import pytest
+
 from tests.harness.processes import is_alive
 from tests.python.helpers.waiting import until
 from tests.python.helpers.worker_command import SHOP
@@ -35,6 +37,7 @@ def test_a_change_restarts_the_worker_gracefully_even_after_a_syntax_error(proje
     assert has_ended(worker)
 
 
+@pytest.mark.slow
 def test_a_second_signal_reaches_the_worker(project):
     job_id = project.enqueue("pool")
     worker = project.start("--reload", "--drain-s", "1h")
@@ -47,6 +50,7 @@ def test_a_second_signal_reaches_the_worker(project):
     assert project.store.queue("default").get_job(job_id).state == "pending"
 
 
+@pytest.mark.slow
 def test_the_worker_ends_when_the_supervisor_is_killed(project):
     project.enqueue("pool")
     worker = project.start("--reload", "--drain-s", "1h")
@@ -55,6 +59,7 @@ def test_the_worker_ends_when_the_supervisor_is_killed(project):
     until(lambda: has_ended(worker))
 
 
+@pytest.mark.slow
 def test_an_orphaned_worker_ends_although_it_ignores_signals(project):
     project.write(
         "import os, signal, time\n"

@@ -38,6 +38,7 @@ def test_prefetch_keys_keeps_the_order_of_a_key(project):
     assert re.findall(r"hello (\w+)", worker.output) == ["Ada", "Bob", "Cy"]
 
 
+@pytest.mark.slow
 def test_burst_runs_the_parent_of_an_expired_child(project):
     clock = Clock(project.target)
     parent = project.enqueue("greet", "Ada", queue="emails")
@@ -49,6 +50,7 @@ def test_burst_runs_the_parent_of_an_expired_child(project):
     assert "hello Ada" in worker.output
 
 
+@pytest.mark.slow
 def test_queues_selects_declared_and_undeclared_queues(project):
     for queue in ("emails", "urgent", "default"):
         project.enqueue("greet", queue, queue=queue)
@@ -58,6 +60,7 @@ def test_queues_selects_declared_and_undeclared_queues(project):
     assert re.findall(r"WARNING no task declares queue '(\w+)'", worker.log) == ["urgent"]
 
 
+@pytest.mark.slow
 def test_child_processes_have_the_same_tasks_and_logging(project):
     for name in ("Ada", "Bob"):
         project.enqueue("greet", name, queue="emails")
@@ -120,6 +123,7 @@ def test_schedules_run_until_the_scheduler_loses_its_privilege(pg_project, roles
     assert PASSWORD not in worker.log
 
 
+@pytest.mark.slow
 def test_without_periodic_tasks_the_worker_role_is_enough(pg_project, roles):
     worker = pg_project.start(target=roles.create("worker"))
     worker.wait_for("WARNING cannot run schedules: permission denied")

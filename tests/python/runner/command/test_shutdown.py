@@ -8,6 +8,8 @@ import pytest
 
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 DEFAULT_SIGHUP = ["env", "--default-signal=HUP"]  # the tests may run under nohup
 
 

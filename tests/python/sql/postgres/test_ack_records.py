@@ -5,10 +5,14 @@ from __future__ import annotations
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
+import pytest
+
 import alkstore
 from tests.model.drivers import Postgres
 from tests.model.history import Record
 from tests.python.helpers.waiting import until
+
+pytestmark = pytest.mark.slow
 
 
 def test_ack_batch_deletes_only_the_jobs_that_it_records(empty_pg_url: str) -> None:

@@ -5,6 +5,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, STORE_KEYED, Session
 
+pytestmark = pytest.mark.slow
+
 DUE = DELAYED | {"run_at": "now", "due_at": "now"}
 EXHAUSTED = CLAIMED | {"attempts": "3", "claim_expires_at": "now - interval '1 s'", "due_at": "now"}
 WAITING = "SELECT waiting FROM alkstore.queue_stats"

@@ -20,6 +20,8 @@ from tests.python.helpers.manual import blocks
 from tests.python.helpers.postgres_costs import STORE_KEYED, Session, fresh_session
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES
 
+pytestmark = pytest.mark.slow
+
 INCIDENTS = Path(__file__).parents[4] / "docs/operations/incidents.md"
 
 EXPECTED_SCANS = {

@@ -10,6 +10,8 @@ import pytest
 from tests.python.helpers.postgres_costs import Session
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 CHECK_IN = "SELECT alkstore.check_in('w', 'q', 1)"
 OTHER_CHECK_IN = "SELECT alkstore.check_in('other', 'q', 1)"
 SAMPLES = "SELECT ready FROM alkstore.backlog_history"

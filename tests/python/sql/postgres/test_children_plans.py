@@ -6,6 +6,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIMED, READY, Session
 
+pytestmark = pytest.mark.slow
+
 # Job 1 is the parent. It watches the last child.
 ACK_LAST = "SELECT alkstore.ack('q', {last}, 1)"
 CALLS = {

@@ -15,6 +15,8 @@ from tests.python.helpers.citus import CITUS
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.manual import ROOT, blocks, run
 
+pytestmark = pytest.mark.slow
+
 PAGE = (ROOT / "docs/operations/citus.md").read_text()
 
 

@@ -1,10 +1,13 @@
 """Citus copies a view to its nodes if it reads only job tables, and then refuses other tables."""
 
+import pytest
 from pglast import ast
 
 from tests.harness import releases
 from tests.lint.citus import MOVED, relations_read
 from tests.lint.postgres import parse
+
+pytestmark = pytest.mark.slow
 
 
 def coordinator_tables(folder):

@@ -9,8 +9,11 @@ from threading import Barrier
 from typing import Any
 
 import psycopg
+import pytest
 
 from tests.python.helpers.clock import Clock
+
+pytestmark = pytest.mark.slow
 
 Session = psycopg.Connection[Any]
 

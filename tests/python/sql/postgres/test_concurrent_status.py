@@ -9,6 +9,8 @@ import pytest
 
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 QUEUE = "'q/tenant=t'"
 PROGRESS = f"alkstore.set_progress({QUEUE}, 2, 1, '50')"
 WAITING_ENDS = {

@@ -21,6 +21,8 @@ from alkstore.engines.installers import installer
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 # A trigger that pauses a call midway, until advisory lock 1 is released.
 STOP = """
     CREATE FUNCTION stop() RETURNS trigger LANGUAGE plpgsql AS $$

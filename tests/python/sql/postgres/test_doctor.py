@@ -17,6 +17,8 @@ from tests.harness.server import Server
 from tests.python.helpers.doctor import DoctorDatabase, behind, connect
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 def test_a_slow_doctor_query_does_not_report_a_wrong_clock(doctor_db: DoctorDatabase) -> None:
     """[doctor]"""

@@ -13,6 +13,8 @@ from alkstore.engines.installers import installer
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.doctor import DoctorDatabase
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def clerk(doctor_db: DoctorDatabase) -> Iterator[psycopg.Connection]:

@@ -12,6 +12,8 @@ from tests.python.helpers.doctor import DoctorDatabase, behind, connect
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 BLOCKED = "SELECT * FROM alkstore.doctor WHERE finding LIKE 'blocked %'"
 LOCK = "SELECT alkstore.acquire_lock('l', 'o', 600)"
 KEY = "SELECT alkstore.enqueue('q', '1', unique_key => 'k')"

@@ -17,6 +17,8 @@ from tests.harness.server import PYPI_RELEASES, Server
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.every_call import Calls, make_every_call
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture(scope="module")
 def other() -> Iterator[Server]:

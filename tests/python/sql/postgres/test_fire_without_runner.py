@@ -17,6 +17,8 @@ from tests.python.helpers.schedules import boundaries
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
+pytestmark = pytest.mark.slow
+
 WATCH, CRON = blocks((ROOT / "docs/guides/periodic-jobs.md").read_text(), "sql")[-2:]
 
 

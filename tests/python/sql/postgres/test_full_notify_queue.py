@@ -12,6 +12,8 @@ from tests.harness.server import Server
 from tests.python.helpers.doctor import DoctorDatabase
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 
 def test_wake_ups_are_skipped_until_there_is_room() -> None:
     """The queue has 512 kB here; before PostgreSQL 17 it always has 8 GB."""

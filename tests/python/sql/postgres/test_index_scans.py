@@ -23,6 +23,8 @@ from tests.python.helpers.postgres_costs import (
     Session,
 )
 
+pytestmark = pytest.mark.slow
+
 
 @contextmanager
 def old_snapshot(url: str) -> Iterator[None]:

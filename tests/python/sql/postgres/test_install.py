@@ -28,6 +28,8 @@ from tests.python.helpers.postgres_install import (
 )
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 _numbers = itertools.count(1)
 
 Install = Callable[[str], list[str]]

@@ -6,6 +6,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, READY, STORE_KEYED, Session
 
+pytestmark = pytest.mark.slow
+
 DONE = "SELECT alkstore.ack(queue, job_id, attempt) FROM alkstore.claim('q', 'w')"
 
 

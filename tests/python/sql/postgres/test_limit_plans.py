@@ -8,6 +8,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, DELAYED, NEXT_DUE, READY, Session
 
+pytestmark = pytest.mark.slow
+
 USAGE = "SELECT held_by FROM alkstore.limit_usage"
 each_limit = pytest.mark.parametrize("limit", ["concurrency", "rate"])
 

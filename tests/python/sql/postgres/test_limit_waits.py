@@ -12,6 +12,8 @@ from tests.model.drivers import Postgres
 from tests.python.helpers.postgres_costs import CLAIM, READY, Session
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 # Counts the sessions that have waited for a lock for longer than a claim waits for its turn.
 STILL_WAITING = """
     SELECT count(*) FROM pg_locks

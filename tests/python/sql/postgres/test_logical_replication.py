@@ -16,6 +16,8 @@ from tests.python.helpers.manual import ROOT
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 BEFORE = """
     SELECT alkstore.enqueue('q', '"dies"');
     SELECT alkstore.claim('q', 'w');

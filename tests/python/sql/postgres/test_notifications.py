@@ -18,6 +18,8 @@ from tests.python.helpers.roles import Roles
 from tests.python.helpers.sample_calls import BEFORE, OUTBOX, SAMPLES, STREAM
 from tests.python.helpers.schedules import FORBID
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def listener(pg_url: str) -> Iterator[Listener]:

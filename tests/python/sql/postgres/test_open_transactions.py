@@ -11,6 +11,8 @@ from tests.python.helpers.postgres_costs import CLAIM, Session
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 CALLS = [call for sample in SAMPLES.values() if sample.writes for call in sample.calls]
 
 

@@ -13,6 +13,8 @@ from tests.python.helpers.postgres_costs import (
     Session,
 )
 
+pytestmark = pytest.mark.slow
+
 # -- stale statistics, too low and too high --------------------------------------------------------
 
 

@@ -14,6 +14,8 @@ from tests.python.helpers.postgres_upgrade import rights
 from tests.python.helpers.roles import KINDS, Roles
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES, VIEWS, expected_rights
 
+pytestmark = pytest.mark.slow
+
 SQL = Path(__file__).parents[4] / "sql/postgres"
 OWNER_ONLY = {f"grant_{kind}" for kind in KINDS} | {"revoke_all"}
 

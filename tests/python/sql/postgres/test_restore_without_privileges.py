@@ -13,6 +13,8 @@ from tests.harness.features import use_every_feature
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.roles import KINDS
 
+pytestmark = pytest.mark.slow
+
 ACCESS = """
     SELECT proname::text FROM pg_proc
     WHERE pronamespace = 'alkstore'::regnamespace

@@ -5,6 +5,8 @@ import pytest
 
 from tests.python.helpers.clock import Clock
 
+pytestmark = pytest.mark.slow
+
 FIRE = "SELECT * FROM alkstore.fire_schedules()"
 
 

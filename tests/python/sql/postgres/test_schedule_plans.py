@@ -9,6 +9,8 @@ import pytest
 from alkstore.calls import postgres
 from tests.python.helpers.postgres_costs import READY, Session
 
+pytestmark = pytest.mark.slow
+
 TIMES = "ARRAY(SELECT alkstore._now() + n * interval '1 s' FROM generate_series({}, {}) n)"
 OTHERS = f"""
     SELECT alkstore.set_schedule(s::text, 'c', 'q', '1', {TIMES.format(1001, 1100)})

@@ -8,6 +8,8 @@ import pytest
 from tests.python.helpers.postgres_costs import Session
 from tests.python.helpers.settling import compare_with_single_outcomes
 
+pytestmark = pytest.mark.slow
+
 RETRY = """
     SELECT result FROM alkstore.settle_batch(
         'q', '{1,2,3}', '{1,1,1}', '{retry,retry,retry}',

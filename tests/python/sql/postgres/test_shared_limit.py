@@ -11,6 +11,8 @@ import pytest
 from tests.python.helpers.postgres_costs import Session
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 A, B = "q/tenant=a", "q/tenant=b"
 
 

@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.python.helpers.postgres_costs import Session
+
+pytestmark = pytest.mark.slow
 
 # Job 1 is the parent of the running jobs 2 to 4.
 CALLS = [

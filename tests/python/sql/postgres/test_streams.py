@@ -19,6 +19,8 @@ from tests.python.helpers.publishers import STREAMS, Traffic
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 
+pytestmark = pytest.mark.slow
+
 # Makes readers ignore the marks (advisory locks) of transactions that are still committing.
 IGNORE_MARKS = """
     CREATE OR REPLACE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint

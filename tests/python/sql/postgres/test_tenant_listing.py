@@ -7,6 +7,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import Session
 
+pytestmark = pytest.mark.slow
+
 ACTIVE = "SELECT * FROM alkstore.active_tenants('q')"
 TENANTS = sorted((f"q/tenant={number}",) for number in range(100))
 JOBS = 20_000

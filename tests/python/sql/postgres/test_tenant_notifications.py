@@ -7,6 +7,8 @@ from itertools import takewhile
 import psycopg
 import pytest
 
+pytestmark = pytest.mark.slow
+
 A, B = "q/tenant=a", "q/tenant=b"
 
 

@@ -17,6 +17,8 @@ from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.postgres_install import ALREADY, by_one_file, by_psql, ways
 from tests.python.helpers.roles import Roles
 
+pytestmark = pytest.mark.slow
+
 ERRORS = (AssertionError, psycopg.Error, alkstore.Unavailable)  # from psql, a driver, the package
 
 everybody = pytest.mark.parametrize("use", [by_psql, by_one_file, alkstore.install, alkstore.open])

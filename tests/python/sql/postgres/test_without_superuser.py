@@ -18,6 +18,8 @@ from tests.harness.features import OWN, use_every_feature
 from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.every_call import make_every_call
 
+pytestmark = pytest.mark.slow
+
 ROOT = Path(__file__).parents[4]
 PAGES = "".join(
     (ROOT / "docs" / name).read_text(encoding="utf-8")

@@ -10,6 +10,8 @@ import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, CLAIMED, DELAYED, READY, Session
 
+pytestmark = pytest.mark.slow
+
 REQUEST = "SELECT * FROM alkstore.claim_with_capacity('q', 'w', {n}, {capacity}, true, 'i', {id})"
 FIND = "SELECT * FROM alkstore.find_claims('q', 'i', {id})"
 SETTLE = "SELECT * FROM alkstore.settle_batch('q', ARRAY{ids}, ARRAY{attempts}, ARRAY{outcomes})"

@@ -17,6 +17,8 @@ from tests.lint.sqlite import schema
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.helpers.sqlite_upgrade import everything, statements
 
+pytestmark = pytest.mark.slow
+
 BARE = alkstore.installer("sqlite", transaction=False)
 STATEMENTS = statements(BARE)
 FAILURE = "SELECT json_extract('{}', 'injected');\n"

@@ -12,6 +12,8 @@ from tests.python.helpers import bursts
 from tests.python.helpers.bursts import COPIES, FEATURES, copies, seed_calls
 from tests.python.helpers.sqlite_costs import StepCounter
 
+pytestmark = pytest.mark.slow
+
 # The same state as sample_calls.BEFORE.
 BEFORE = [
     *["enqueue('q', '0', serial_key => 'a', max_attempts => 1, visibility_timeout_s => 1)"] * 3,

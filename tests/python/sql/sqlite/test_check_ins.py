@@ -11,6 +11,8 @@ import pytest
 from tests.python.helpers.sqlite_costs import STATISTICS
 from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
 
+pytestmark = pytest.mark.slow
+
 CHECK_IN = "INSERT INTO alkstore_check_in(worker_id, queue, handlers) VALUES ('w', 'q', 1)"
 REPORT = """INSERT INTO alkstore_check_in_tasks VALUES ('q', '[{"task": "0", "done": 1}]')"""
 

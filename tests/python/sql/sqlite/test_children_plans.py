@@ -14,6 +14,8 @@ from tests.python.helpers.sqlite_plans import (
     with_any_statistics,
 )
 
+pytestmark = pytest.mark.slow
+
 # Job 1 is the parent, and all other jobs are its children.
 CALLS = {
     "claim": (CLAIM.format(n=3), [("2,3,4",)]),

@@ -5,8 +5,12 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 
+import pytest
+
 import alkstore
 from tests.python.helpers.waiting import until
+
+pytestmark = pytest.mark.slow
 
 CALLS = [
     """INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1)

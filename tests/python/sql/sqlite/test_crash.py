@@ -36,6 +36,8 @@ from tests.python.helpers.sqlite_crash import (
     rows,
 )
 
+pytestmark = pytest.mark.slow
+
 KILLS = int(os.environ.get("KILLS", "40"))
 
 FORK = multiprocessing.get_context("fork")  # forking takes milliseconds; there can be hundreds

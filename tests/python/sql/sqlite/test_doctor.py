@@ -19,6 +19,8 @@ import pytest
 from alkstore.engines.installers import installer
 from tests.python.helpers.doctor import behind
 
+pytestmark = pytest.mark.slow
+
 Shell = Callable[[Path, list[str]], str]
 
 

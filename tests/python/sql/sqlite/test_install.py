@@ -18,6 +18,8 @@ import pytest
 import alkstore
 from alkstore.engines.installers import installer
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.fixture
 def installed() -> Iterator[sqlite3.Connection]:

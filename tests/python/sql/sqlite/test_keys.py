@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.python.helpers.sqlite_plans import CLAIM, NEXT_DUE, READY, Database, by_id
+
+pytestmark = pytest.mark.slow
 
 ENQUEUE = """
     INSERT INTO alkstore_enqueue(queue, payload, unique_key, serial_key)

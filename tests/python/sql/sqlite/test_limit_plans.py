@@ -10,6 +10,8 @@ import pytest
 from tests.python.helpers.sqlite_costs import STATISTICS
 from tests.python.helpers.sqlite_plans import CLAIM, DELAYED, NEXT_DUE, READY, Database, by_id
 
+pytestmark = pytest.mark.slow
+
 USAGE = "SELECT held_by FROM alkstore_limit_usage"
 # For each limit: the arguments of set_limit, and next_due once eight jobs are claimed.
 LIMITS = {"concurrency": ("8, NULL, NULL", 1000000301), "rate": ("NULL, 8, 1", 1000000001)}

@@ -18,6 +18,8 @@ import pytest
 
 from tests.python.helpers.sqlite_crash import Told, audit, begun, payload, prepare
 
+pytestmark = pytest.mark.slow
+
 SECTOR = 512  # the unit that a disk writes atomically
 
 

@@ -8,6 +8,8 @@ import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
+pytestmark = pytest.mark.slow
+
 SET = """
     INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, catch_up)
     VALUES ('{name}', 'c', 'q', '1', '{times}', '{catch_up}')"""

@@ -12,6 +12,8 @@ from alkstore.engines.installers import installer
 from tests.harness import releases, sqlite_tap
 from tests.harness.features import use_every_feature
 
+pytestmark = pytest.mark.slow
+
 # Every call that reports its result in a table, and everything that draws from sqlite_sequence.
 SUITE = [
     "queue/sweep_expired.sql",

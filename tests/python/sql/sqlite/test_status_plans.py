@@ -2,8 +2,12 @@
 
 from __future__ import annotations
 
+import pytest
+
 from tests.python.helpers.sqlite_costs import StepCounter
 from tests.python.helpers.sqlite_plans import with_any_statistics
+
+pytestmark = pytest.mark.slow
 
 # Six jobs after the ID :id: a parent, its child with a result, and one in each other state.
 GROUP = """

@@ -10,6 +10,8 @@ import alkstore
 from tests.python.helpers.erasure import search
 from tests.python.helpers.lost_tables import lose
 
+pytestmark = pytest.mark.slow
+
 
 @pytest.mark.parametrize(
     ("table", "state", "progress"),

@@ -8,6 +8,8 @@ import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS, StepCounter
 
+pytestmark = pytest.mark.slow
+
 # Stream t has the first ten events, of which consumer c has read five. Stream s has all the others,
 # of which c has read all but ten.
 STORE = """

@@ -14,6 +14,8 @@ from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
 
+pytestmark = pytest.mark.slow
+
 
 def test_calls_cost_the_same_behind_any_backlog() -> None:
     """[active-tenants] [plans]"""

@@ -9,6 +9,8 @@ import pytest
 from tests.python.helpers.sqlite_costs import STATISTICS
 from tests.python.helpers.sqlite_plans import CLAIMED, DELAYED, READY, Database
 
+pytestmark = pytest.mark.slow
+
 JOBS = "(SELECT group_concat(job_id) FROM alkstore_claimed)"
 # Receipts of other workers, which have not expired.
 RECEIPTS = """

@@ -70,6 +70,7 @@ def test_a_role_without_any_grant_gets_the_statement_too(roles):
     alkstore.open(url).close()
 
 
+@pytest.mark.slow
 def test_the_statement_names_the_schema(roles):
     alkstore.install(roles.pg_url, schema="My Jobs")
     with closing(App(roles.create(), schema="My Jobs")) as app:

@@ -31,6 +31,7 @@ def declare(app, schedule="@every 5m", name="refresh"):
     return app.task(lambda: runs.append(1), name=name, schedule=schedule), runs
 
 
+@pytest.mark.slow
 @pytest.mark.parametrize("error", [Busy, Unavailable])
 def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error):
     monkeypatch.setattr(Backoff, "next_s", lambda _: 0)
