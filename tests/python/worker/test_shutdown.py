@@ -91,19 +91,26 @@ def test_a_shutdown_shortens_the_leases_of_jobs_without_a_serial_key_or_lock(
 
 
 @pytest.mark.slow
-def test_later_heartbeats_keep_a_lease_short(store: Store, gate: Gate) -> None:
-    queue = store.queue("q")
-    job_id, calls = queue.enqueue(1), []
-    with pytest.MonkeyPatch.context() as patch:
-        set_leases = store._calls.set_leases
-        patch.setattr(dispatcher, "_CANCEL_CHECK_S", 0.01)
-        patch.setattr(store._calls, "set_leases", lambda *a: calls.append(a) or set_leases(*a))
-        with running(store, {"q": gate}, drain_s=100, stop_cancelled=True) as worker:
-            until(lambda: gate.begun)
-            worker.stop.set()
-            until(lambda: len(calls) > 3)
-            assert lease_s(queue, job_id) <= 111
-            gate.open()
+def test_later_heartbeats_keep_a_lease_short(
+    store: Store, gate: Gate, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    queue, set_leases = store.queue("q"), store._calls.set_leases
+    job_id, leases_s = queue.enqueue(1), []
+
+    def read_and_set_leases(*arguments):
+        # Through a router, the usual lease is visible during the call, which commits twice there.
+        if len(leases_s) < 4:
+            leases_s.append(lease_s(queue, job_id))
+        return set_leases(*arguments)
+
+    monkeypatch.setattr(dispatcher, "_CANCEL_CHECK_S", 0.01)
+    monkeypatch.setattr(store._calls, "set_leases", read_and_set_leases)
+    with running(store, {"q": gate}, drain_s=100, stop_cancelled=True) as worker:
+        until(lambda: gate.begun)
+        worker.stop.set()
+        until(lambda: len(leases_s) == 4)
+        gate.open()
+    assert leases_s[0] > 111 >= max(leases_s[1:])
     assert is_gone(queue, job_id)
 
 
