@@ -79,10 +79,11 @@ class Postgres(Driver, streams.Postgres):
         CREATE TABLE test_clock (now timestamptz NOT NULL);
         INSERT INTO test_clock VALUES (now());
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz
-        LANGUAGE sql VOLATILE AS 'SELECT now FROM public.test_clock'"""
+        LANGUAGE plpgsql VOLATILE AS 'BEGIN RETURN (SELECT now FROM public.test_clock); END'"""
 
     def __init__(self, url: str, **parameters: Any) -> None:
         self.connection = psycopg.connect(url, autocommit=True, **parameters)
+        self.connection.prepared_max = 1000
         self.connection.execute("SET alkstore.notify = off")
 
     def close(self) -> None:
@@ -93,7 +94,7 @@ class Postgres(Driver, streams.Postgres):
 
     def run(self, sql: str, *values: Any) -> list[Row]:
         cursor = self.connection.execute(sql.encode(), values, prepare=True)
-        return cursor.fetchall() if cursor.description else []
+        return [] if cursor.rownumber is None else cursor.fetchall()
 
     def reset(self) -> None:
         self.run("DELETE FROM alkstore._job")
@@ -379,6 +380,8 @@ class Sqlite(Driver, streams.Sqlite):
         CREATE VIEW __alkstore_clock(now) AS SELECT now FROM test_clock"""
 
     def __init__(self, path: str, **parameters: Any) -> None:
+        # Preparing a statement again would compile all of its triggers.
+        parameters |= {"cached_statements": 1000}
         self.connection = sqlite3.connect(path, isolation_level=None, **parameters)
 
     def close(self) -> None:
