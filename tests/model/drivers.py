@@ -79,7 +79,8 @@ class Postgres(Driver, streams.Postgres):
         CREATE TABLE test_clock (now timestamptz NOT NULL);
         INSERT INTO test_clock VALUES (now());
         CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz
-        LANGUAGE plpgsql VOLATILE AS 'BEGIN RETURN (SELECT now FROM public.test_clock); END'"""
+        LANGUAGE plpgsql VOLATILE SET jit = off  -- many calls disable sequential scans
+        AS 'BEGIN RETURN (SELECT now FROM public.test_clock); END'"""
 
     def __init__(self, url: str, **parameters: Any) -> None:
         self.connection = psycopg.connect(url, autocommit=True, **parameters)

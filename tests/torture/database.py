@@ -26,7 +26,9 @@ SETUP = {
           id bigserial PRIMARY KEY, stream text, consumer text, event_offset bigint, token text);
         CREATE TABLE clock (seconds bigint NOT NULL);
         INSERT INTO clock VALUES (0);
-        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE AS $$
+        -- Many calls disable sequential scans, whose cost would then cause a JIT compilation here.
+        CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
+        SET jit = off AS $$
           SELECT date_trunc('second', pg_catalog.clock_timestamp()) + make_interval(secs => seconds)
           FROM public.clock
         $$""",
