@@ -11,9 +11,9 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, TransactionAborted, Unavailable
+from tests.python.helpers.tiers import on_sqlite
 
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
-on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
 
 
 def run(store, body):

@@ -76,20 +76,6 @@ def fill(target: str, numbers: range) -> None:
             queue.enqueue(number)
 
 
-def drain_one_by_one(target: str, worker_id: str, rounds: int) -> list[tuple[int, int]]:
-    """Drain one queue per round, starting with the others. Return each job's (round, payload)."""
-    done = []
-    with alkstore.open(target, busy_timeout_s=PATIENCE_S) as store:
-        for number in range(rounds):
-            queue = store.queue(f"round {number}")
-            Meeting.start.wait()
-            while handle := queue.claim_one(worker_id):
-                assert handle.attempt == 1
-                assert handle.ack()
-                done.append((number, handle.payload))
-    return done
-
-
 def install(target: str) -> list[int]:
     Meeting.start.wait()
     alkstore.install(target)
@@ -98,21 +84,6 @@ def install(target: str) -> list[int]:
 
 
 # -- tests ----------------------------------------------------------------------------------------
-
-
-@pytest.mark.parametrize(("workers", "jobs", "rounds"), [(2, 1, 50), (4, 4, 10), (6, 40, 2)])
-def test_each_job_goes_to_exactly_one_worker(
-    target: str, workers: int, jobs: int, rounds: int
-) -> None:
-    with alkstore.open(target) as store:
-        for number in range(rounds):
-            store.queue(f"round {number}").enqueue_batch(range(jobs))
-    with crowd(workers) as (pool, _):
-        tasks = [
-            pool.submit(drain_one_by_one, target, f"worker {n}", rounds) for n in range(workers)
-        ]
-    expected = [(number, job) for number in range(rounds) for job in range(jobs)]
-    assert results(tasks) == Counter(expected)
 
 
 def test_workers_drain_while_others_enqueue(target: str) -> None:

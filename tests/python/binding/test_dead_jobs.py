@@ -29,6 +29,7 @@ def bury(jobs: Queue | Outbox, job_id: int, clock: Clock) -> None:
     assert job.state == "dead"
 
 
+@pytest.mark.sampled
 def test_dead_jobs_are_listed_newest_first(jobs: Queue | Outbox, clock: Clock) -> None:
     assert jobs.dead_jobs() == []
     ids = []
@@ -56,6 +57,7 @@ def test_jobs_that_died_in_the_same_second_are_listed_by_descending_id(
     assert [job.id for job in queue.dead_jobs()] == ids[:49:-1]
 
 
+@pytest.mark.sampled
 def test_revive_makes_only_dead_jobs_ready(jobs: Queue | Outbox, clock: Clock) -> None:
     job_id = jobs.enqueue({"to": 7}, expires_s=1)
     bury(jobs, job_id, clock)

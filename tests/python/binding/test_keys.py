@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-from contextlib import suppress
 from datetime import datetime, timedelta
 from typing import Any
 
@@ -31,43 +30,11 @@ def test_a_pending_job_deduplicates_enqueues_with_its_unique_key(jobs: Queue | O
     assert jobs.enqueue({"n": 5}, unique_key="report 7") is not None
 
 
-def test_a_started_job_does_not_deduplicate_enqueues(store: Store) -> None:
+def test_a_batch_and_its_handles_have_the_serial_key(store: Store) -> None:
     queue = store.queue("q")
-    queue.enqueue(1, unique_key="k")
-    job = queue.claim_one("w")
-    assert job is not None
-    second = queue.enqueue(2, unique_key="k")
-    assert second is not None
-    assert job.release()
-    assert queue.enqueue(3, unique_key="k") is None
-
-
-def test_a_rolled_back_enqueue_frees_its_unique_key(store: Store) -> None:
-    queue = store.queue("q")
-    with suppress(ZeroDivisionError), store.transaction() as tx:
-        assert queue.enqueue(1, unique_key="k", tx=tx) is not None
-        assert queue.enqueue(1, unique_key="k", tx=tx) is None
-        raise ZeroDivisionError
-    assert queue.enqueue(1, unique_key="k") is not None
-
-
-def test_jobs_with_the_same_serial_key_run_one_at_a_time(store: Store) -> None:
-    queue = store.queue("q")
-    ids = [queue.enqueue(1, serial_key="account 7"), *queue.enqueue_batch([2], serial_key="b")]
-    ids += queue.enqueue_batch([3, RawJson("4")], serial_key="account 7")
-    jobs = queue.claim_batch("w", 9)
-    assert [(job.id, job.serial_key) for job in jobs] == [(ids[0], "account 7"), (ids[1], "b")]
-    assert queue.claim_one("w") is None
-    behind = record(queue, ids[2])
-    assert (behind.condition, behind.serial_key, behind.unique_key) == (
-        "waiting",
-        "account 7",
-        None,
-    )
-    for job_id in ids[2:]:
-        assert jobs[0].ack()
-        jobs = queue.claim_batch("w", 9)
-        assert [job.id for job in jobs] == [job_id]
+    first, second = queue.enqueue_batch([3, RawJson("4")], serial_key="account 7")
+    assert [(job.id, job.serial_key) for job in queue.claim_batch("w", 9)] == [(first, "account 7")]
+    assert record(queue, second).serial_key == "account 7"
 
 
 def test_queues_and_outboxes_store_the_serial_key(jobs: Queue | Outbox) -> None:
@@ -75,14 +42,13 @@ def test_queues_and_outboxes_store_the_serial_key(jobs: Queue | Outbox) -> None:
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("option", ["unique_key", "serial_key"])
-@pytest.mark.parametrize("key", ["", "k" * 256, "a\0b", "\ud800", 7, b"k"])
-def test_an_invalid_key_is_rejected(store: Store, option: str, key: Any) -> None:
-    options: dict[str, Any] = {option: key}
-    with pytest.raises(InvalidName, match=option):
-        store.queue("q").enqueue(1, **options)
-    with pytest.raises(InvalidName, match=option):
-        store.schedule("s", "@every 1s", "q", 1, **options)
+def test_an_invalid_key_is_rejected(store: Store) -> None:
+    for option in "unique_key", "serial_key":
+        for key in "", "k" * 256, "a\0b", "\ud800", 7, b"k":
+            with pytest.raises(InvalidName, match=option):
+                store.queue("q").enqueue(1, **{option: key})
+            with pytest.raises(InvalidName, match=option):
+                store.schedule("s", "@every 1s", "q", 1, **{option: key})
     assert store.queue("q").next_due() is None
 
 

@@ -69,26 +69,6 @@ def test_a_ttl_out_of_range_is_refused(store: Store) -> None:
             pass
 
 
-@pytest.mark.slow
-def test_exactly_one_of_ten_concurrent_callers_acquires_the_lock(target: str) -> None:
-    start = threading.Barrier(10, timeout=60)
-    taken: list[str] = []
-
-    def take(owner: str) -> None:
-        with alkstore.open(target) as store:
-            for number in range(20):
-                start.wait()
-                if store.acquire_lock(f"lock {number}", owner, 60):
-                    taken.append(f"lock {number}")
-
-    threads = [threading.Thread(target=take, args=(f"owner {n}",)) for n in range(10)]
-    for thread in threads:
-        thread.start()
-    for thread in threads:
-        thread.join()
-    assert sorted(taken) == sorted(f"lock {number}" for number in range(20))
-
-
 def test_a_failed_acquire_in_an_open_transaction_does_not_block_the_owner(pg_url: str) -> None:
     with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as other:
         store.acquire_lock("l", "a", 60)

@@ -70,6 +70,7 @@ def test_reading_can_start_after_any_offset(store: Store, orders: Stream) -> Non
 
 @pytest.mark.slow
 @pytest.mark.parametrize("n", [0, -1, 2, 100, None])
+@pytest.mark.sampled
 def test_read_returns_at_most_n_events(orders: Stream, n: int | None) -> None:
     orders.publish_batch(range(101))
     orders.subscribe("c")

@@ -12,6 +12,7 @@ import pytest
 
 import alkstore
 from alkstore import InvalidName, InvalidOption, Limit, Store
+from tests.python.helpers.tiers import on_sqlite
 
 
 def test_a_tenant_has_the_options_of_its_queue(store: Store) -> None:
@@ -35,6 +36,7 @@ def test_any_text_is_a_tenant(store: Store) -> None:
     assert queue.active_tenants() == []
 
 
+@on_sqlite
 def test_an_integer_or_a_uuid_names_the_tenant_with_its_text(store: Store) -> None:
     queue = store.queue("q")
     for tenant in (0, HTTPStatus.OK, UUID(int=1)):
@@ -45,6 +47,7 @@ def test_an_integer_or_a_uuid_names_the_tenant_with_its_text(store: Store) -> No
 @pytest.mark.parametrize(
     "tenant", ["", None, True, 4.0, b"a", "a\0", "\ud800", "x" * 247, "é" * 124]
 )
+@on_sqlite
 def test_an_invalid_tenant_is_refused(store: Store, tenant: Any) -> None:
     with pytest.raises(InvalidName, match="tenant"):
         store.queue("q").tenant(tenant)

@@ -17,6 +17,7 @@ from alkstore import Fail, JobHandle, Retry, Store
 from alkstore.calls.transaction import AsyncTx
 from alkstore.testing import drain, enqueued
 from tests.harness.server import URL_VARIABLE
+from tests.python.helpers.tiers import on_sqlite
 
 pytestmark = pytest.mark.sync_only
 
@@ -67,6 +68,7 @@ def test_drain_leaves_delayed_jobs_in_the_queue(store: Store) -> None:
     assert enqueued(store, "q") == ["delayed", "retried"]
 
 
+@on_sqlite
 def test_drain_propagates_a_handlers_exception(store: Store) -> None:
     queue = store.queue("q")
     first, second = queue.enqueue_batch([1, 2])
@@ -93,11 +95,13 @@ def test_fail_moves_the_job_to_the_dead_letter_queue_without_propagating(store: 
     assert [job.last_error for job in store.queue("q").dead_jobs()] == ["no such address"]
 
 
+@on_sqlite
 def test_a_sync_handler_can_run_its_own_event_loop(store: Store) -> None:
     store.queue("q").enqueue(1)
     assert drain(store, {"q": lambda job: asyncio.run(asyncio.sleep(0))}) == 1
 
 
+@on_sqlite
 def test_an_async_handler_gets_an_async_job_handle(store: Store) -> None:
     async def handle(job: JobHandle[AsyncTx]) -> None:
         assert await job.heartbeat()

@@ -29,6 +29,7 @@ def test_a_snoozed_job_waits_for_its_delay_and_spends_no_attempt(store, clock):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("delay_s", [0, 1])
+@pytest.mark.sampled
 def test_a_job_that_always_snoozes_runs_once_and_hides_no_other(store, clock, delay_s):
     store.queue("q", max_attempts=1).enqueue_batch(["a", "b", "c"])
 

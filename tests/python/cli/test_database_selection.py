@@ -68,20 +68,21 @@ def test_every_command_is_tested_here() -> None:
     assert {command[0] for command in ALL} == set(parsers()) - elsewhere
 
 
-@pytest.mark.parametrize(
-    "command", [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, STREAM_COMMANDS[0]], ids=" ".join
-)
 def test_commands_accept_url_and_schema(
-    capsys: pytest.CaptureFixture[str], target: str, engine: str, command: tuple[str, ...]
+    capsys: pytest.CaptureFixture[str], target: str, engine: str
 ) -> None:
-    schema = ("--schema", "Jobs-%'\"2") if engine == "postgres" else ()
-    alkstore.install(target, schema=schema[1] if schema else "alkstore")
-    with alkstore.open(target, schema=schema[1] if schema else "alkstore") as store:
+    schema = "Jobs-%'\"2" if engine == "postgres" else "alkstore"
+    options = ("--url", target, *(("--schema", schema) if engine == "postgres" else ()))
+    alkstore.install(target, schema=schema)
+    with alkstore.open(target, schema=schema) as store:
         store.queue("q").enqueue(1)
         store.schedule("s", "@every 1h", "q", 1)
-    status, output, error = run(capsys, *command, "--url", target, *schema)
-    assert (status, error) == (0, "")
-    assert output
+    commands = [*LOOKS, *QUEUE_COMMANDS, *SCHEDULE_COMMANDS, STREAM_COMMANDS[0]]
+    commands.sort(key=lambda command: command[0] == "cancel")  # the others need its job
+    for command in commands:
+        status, output, error = run(capsys, *command, *options)
+        assert (status, error) == (0, ""), command
+        assert output, command
 
 
 def test_url_and_schema_can_precede_the_command(
@@ -231,28 +232,29 @@ def test_a_character_that_the_output_encoding_lacks_is_escaped(sqlite_path: Path
     assert done.stdout.splitlines()[1].startswith(b"\\u4e2d ")
 
 
-@pytest.mark.parametrize(
-    "command", [*LOOKS, *WITH_OUTBOX, *SCHEDULE_COMMANDS, *STREAM_COMMANDS], ids=" ".join
-)
+@pytest.mark.parametrize("kind", ["stranger", *KINDS])
 def test_each_command_needs_its_documented_grant(
-    capsys: pytest.CaptureFixture[str], roles: Roles, command: tuple[str, ...]
+    capsys: pytest.CaptureFixture[str], roles: Roles, kind: str
 ) -> None:
+    url = roles.create(kind)
+    denied = "schema alkstore" if kind == "stranger" else r"(view|function) \w+"
     with alkstore.open(roles.pg_url) as store:
-        (store.outbox("q") if "--outbox" in command else store.queue("q")).enqueue(1)
         store.schedule("s", "@every 1h", "q", 1)
-    hint = rf"; grant the role access with alkstore\.grant_{GRANTS[command[0]]}\n\Z"
-    error = failure(capsys, *command, "--url", roles.create("stranger"))
-    assert re.search(rf": permission denied for schema alkstore{hint}", error)
-    also = "scheduler" if command[0] in ("schedules", "locks") else None
-    if command in (("enqueue", "q", "1"), ("cancel", "q", "1")):
-        also = "application"
-    for kind in KINDS:
-        url = roles.create(kind)
-        if kind in (GRANTS[command[0]], "operator", also):
-            assert run(capsys, *command, "--url", url)[0] in (0, 3)  # 3: already unscheduled
-        else:
-            error = failure(capsys, *command, "--url", url)
-            assert re.search(rf": permission denied for (view|function) \w+{hint}", error)
+        for name, *arguments in [*LOOKS, *WITH_OUTBOX, *SCHEDULE_COMMANDS, *STREAM_COMMANDS]:
+            is_outbox = "--outbox" in arguments
+            job_id = (store.outbox("q") if is_outbox else store.queue("q")).enqueue(1)
+            command = name, *(str(job_id) if each == "1" else each for each in arguments)
+            allowed = {GRANTS[name], "operator"}
+            if name in ("schedules", "locks"):
+                allowed.add("scheduler")
+            if name in ("enqueue", "cancel") and not is_outbox:
+                allowed.add("application")
+            if kind in allowed:
+                assert run(capsys, *command, "--url", url)[0] == 0, command
+            else:
+                hint = rf"; grant the role access with alkstore\.grant_{GRANTS[name]}\n\Z"
+                error = failure(capsys, *command, "--url", url)
+                assert re.search(f": permission denied for {denied}{hint}", error), command
 
 
 def test_install_needs_the_create_privilege_on_the_database(
@@ -268,6 +270,7 @@ def test_install_needs_the_create_privilege_on_the_database(
 
 @pytest.mark.parametrize("kind", ["worker", "operator"])
 @pytest.mark.parametrize("outbox", [(), ("--outbox",)], ids=["queue", "outbox"])
+@pytest.mark.sampled
 def test_workers_and_operators_can_run_the_work_command(
     roles: Roles, kind: str, outbox: tuple[str, ...]
 ) -> None:

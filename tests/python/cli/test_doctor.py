@@ -11,6 +11,7 @@ from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.html import client
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.workers import execute
 
 
@@ -64,6 +65,7 @@ WARNING  Expired jobs not cleaned up: emails  [unswept]
     assert command("doctor")[1].startswith("WARNING  Dead jobs: emails  [dead letters]\n")
 
 
+@on_sqlite
 def test_the_comment_of_a_remedy_gets_its_own_line(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
@@ -96,6 +98,7 @@ def test_a_remedy_keeps_characters_that_python_considers_unprintable(
         assert remedy in client(web.app(target)).get("/").text.replace("&#39;", "'")
 
 
+@on_sqlite
 def test_control_characters_are_escaped(
     command: Command, store: alkstore.Store, clock: Clock
 ) -> None:
@@ -114,6 +117,7 @@ def test_control_characters_are_escaped(
         ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
     ],
 )
+@pytest.mark.sampled
 def test_a_compatible_version_mismatch_is_a_notice(
     command: Command,
     clock: Clock,

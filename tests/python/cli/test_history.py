@@ -7,6 +7,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from tests.python.helpers.commands import failure, objects, run
+from tests.python.helpers.tiers import on_sqlite
 
 
 @pytest.fixture
@@ -101,6 +102,7 @@ def test_get_shows_a_finished_job_with_every_attempt(command, queue, clock):
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_finished_jobs_have_the_json_keys_of_live_jobs(command, queue):
     job_ids = queue.enqueue_batch(range(4))
     done, cancelled, discarded = queue.claim_batch("w", 3)
@@ -118,6 +120,7 @@ def test_finished_jobs_have_the_json_keys_of_live_jobs(command, queue):
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_get_tells_a_queue_named_with_digits_from_an_id(command, store):
     store.queue("2").enqueue(1)
     assert command("get", "2", "--json", "1") == command("get", "1", "--json")

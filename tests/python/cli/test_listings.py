@@ -11,6 +11,7 @@ from alkstore import RawJson
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, history_is_off, objects, trouble
+from tests.python.helpers.tiers import on_sqlite
 
 # -- stats ----------------------------------------------------------------------------------------
 
@@ -270,6 +271,7 @@ def test_released_claims_do_not_count_as_attempts(command: Command, store: alkst
     assert " 0/3 " in command("jobs", "q")[1]
 
 
+@on_sqlite
 def test_no_jobs(command: Command, store: alkstore.Store) -> None:
     store.queue("q").enqueue(1)
     assert command("jobs", "p\x1b") == (0, "no waiting or running jobs in queue p\\x1b\n", "")
@@ -279,6 +281,7 @@ def test_no_jobs(command: Command, store: alkstore.Store) -> None:
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_lists_show_twenty_jobs_by_default(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     queue.enqueue_batch(range(42))
@@ -303,6 +306,7 @@ def test_lists_show_twenty_jobs_by_default(command: Command, store: alkstore.Sto
             assert len(command(name, "q", *more)[1].splitlines()) == 22
 
 
+@on_sqlite
 def test_a_long_list_is_split_into_tables_of_1000_rows(
     command: Command, store: alkstore.Store
 ) -> None:
@@ -315,6 +319,7 @@ def test_a_long_list_is_split_into_tables_of_1000_rows(
     assert len(lines) == 2006
 
 
+@on_sqlite
 def test_long_texts_are_truncated_in_tables_but_not_in_json(
     command: Command, store: alkstore.Store
 ) -> None:
@@ -334,6 +339,7 @@ def test_long_texts_are_truncated_in_tables_but_not_in_json(
     assert objects(command("dead", "q", "--json")[1])[0]["last_error"] == "e" * 65_536
 
 
+@on_sqlite
 def test_control_characters_are_escaped(command: Command, store: alkstore.Store) -> None:
     name, shown = "a\x1b[2J\nb\u202e\x9b中", "a\\x1b[2J\\nb\\u202e\\x9b中"
     queue = store.queue(name)
@@ -358,6 +364,7 @@ def test_control_characters_are_escaped(command: Command, store: alkstore.Store)
     assert command("dead", name)[1] == f"no dead jobs in queue {shown}\n"
 
 
+@on_sqlite
 def test_tables_show_the_letters_that_json_escapes(command: Command, store: alkstore.Store) -> None:
     queue = store.queue("q")
     # Quotes, control characters, lone surrogates and escaped backslashes stay escaped.
@@ -376,6 +383,7 @@ def test_tables_show_the_letters_that_json_escapes(command: Command, store: alks
     assert command("get", "q", "5")[1].endswith(f"\n{json.dumps([texts[0]])}\n")
 
 
+@on_sqlite
 def test_columns_line_up_under_wide_characters(command: Command, store: alkstore.Store) -> None:
     for name in ("中文", "e\u0301", "x" * 70, "中" * 35):
         store.queue(name).enqueue(1, delay_s=60)

@@ -139,6 +139,7 @@ def test_stats_name_an_outbox_as_the_commands_do(
     ],
     ids=" ".join,
 )
+@pytest.mark.sampled
 def test_the_internal_name_of_an_outbox_is_refused(
     command: Command, mail: alkstore.Outbox, arguments: tuple[str, ...]
 ) -> None:

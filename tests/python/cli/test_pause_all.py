@@ -9,8 +9,8 @@ import pytest
 from alkstore.ops import pauses
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
-from tests.python.helpers.dashboard import on_sqlite
 from tests.python.helpers.manual import ROOT, blocks, run
+from tests.python.helpers.tiers import on_sqlite
 
 
 @pytest.fixture(params=["commands", "sql"])

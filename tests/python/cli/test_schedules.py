@@ -7,6 +7,7 @@ import pytest
 import alkstore
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import Command, feed, objects
+from tests.python.helpers.tiers import on_sqlite
 
 
 def test_schedule_creates_and_replaces_a_schedule(
@@ -36,6 +37,7 @@ def test_schedule_accepts_a_start_time_and_keys(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_schedule_reads_the_payload_from_standard_input(
     command: Command, store: alkstore.Store, clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:

@@ -13,6 +13,7 @@ from alkstore.cli.commands.work import ShellHandler
 from tests.harness.processes import is_alive
 from tests.python.helpers.commands import working
 from tests.python.helpers.platforms import needs_linux
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record
 
@@ -35,6 +36,7 @@ def test_the_payload_comes_on_standard_input_byte_for_byte(store: Store, tmp_pat
     assert (tmp_path / "payload").read_text() == payload
 
 
+@on_sqlite
 def test_environment_variables_identify_the_job(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -59,6 +61,7 @@ def test_environment_variables_identify_the_job(store: Store, tmp_path: Path) ->
         (r"printf 'a\200b' >&2; false", "exit status 1: a\ufffdb"),
     ],
 )
+@on_sqlite
 def test_a_nonzero_exit_status_is_stored_as_the_error(
     store: Store, command: str, error: str
 ) -> None:
@@ -73,6 +76,7 @@ def test_a_nonzero_exit_status_is_stored_as_the_error(
         ("kill -9 $$", "killed by SIGKILL"),
     ],
 )
+@on_sqlite
 def test_the_log_shows_the_job_and_exit_status_of_a_failed_command(
     store: Store, caplog: pytest.LogCaptureFixture, command: str, ended: str
 ) -> None:
@@ -84,12 +88,14 @@ def test_the_log_shows_the_job_and_exit_status_of_a_failed_command(
     ]
 
 
+@on_sqlite
 def test_a_long_error_is_truncated_at_the_start(store: Store) -> None:
     job = dead_job(store, "head -c 200000 /dev/zero | tr '\\0' x >&2; echo the end >&2; exit 1")
     assert job.last_error is not None
     assert job.last_error == "exit status 1: " + "x" * (60_000 - len("the end\n")) + "the end"
 
 
+@on_sqlite
 def test_standard_error_is_copied_to_the_workers(
     store: Store, capfd: pytest.CaptureFixture[str]
 ) -> None:
@@ -101,6 +107,7 @@ def test_standard_error_is_copied_to_the_workers(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_process_left_behind_does_not_hold_up_the_job(store: Store, tmp_path: Path) -> None:
     command = f"sleep 600 & echo $! > {tmp_path}/pid; echo failed >&2; exit 1"
     try:
@@ -110,6 +117,7 @@ def test_a_process_left_behind_does_not_hold_up_the_job(store: Store, tmp_path: 
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -123,6 +131,7 @@ def test_kill_also_ends_the_commands_child_processes(store: Store, tmp_path: Pat
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_timeout_kills_the_command_and_its_child_processes(store: Store, tmp_path: Path) -> None:
     queue = store.queue("q", max_attempts=1)
     late, in_time = queue.enqueue_batch(["late", "in time"])
@@ -136,6 +145,7 @@ def test_a_timeout_kills_the_command_and_its_child_processes(store: Store, tmp_p
     until(lambda: not is_alive(int((tmp_path / "pid").read_text())))
 
 
+@on_sqlite
 def test_no_command_starts_after_kill(store: Store, tmp_path: Path) -> None:
     command = ShellHandler(f"touch {tmp_path}/started")
     command.kill()

@@ -6,6 +6,7 @@ import pytest
 
 import alkstore
 from tests.python.helpers.commands import objects, run
+from tests.python.helpers.tiers import on_sqlite
 
 
 @pytest.fixture
@@ -78,6 +79,7 @@ def test_an_application_can_enqueue_cancel_and_wait(capsys, roles, pg_url):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["get", "wait"])
+@on_sqlite
 def test_an_id_is_parsed_the_same_without_a_queue(command, queue, name):
     job_id = succeed(queue, 1)
     assert command(name, f"{job_id}\r", "--json") == command(name, job_id, "--json")

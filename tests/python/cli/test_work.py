@@ -15,6 +15,7 @@ import pytest
 from alkstore import Store
 from tests.harness.processes import is_alive
 from tests.python.helpers.commands import failure, run
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute, is_gone, record
 
@@ -74,6 +75,7 @@ def test_the_outbox_option_processes_only_the_outbox(store: Store, start: Start)
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_failing_command_is_retried_and_its_error_is_logged(store: Store, start: Start) -> None:
     queue = store.queue("q", max_attempts=2, backoff_base_s=1)
     job_id = queue.enqueue(1)
@@ -153,6 +155,7 @@ def test_a_rejected_ack_is_logged_if_the_command_acked_its_own_job(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_graceful_shutdown_lets_the_command_finish(
     store: Store, start: Start, tmp_path: Path
 ) -> None:
@@ -176,6 +179,7 @@ def test_a_graceful_shutdown_lets_the_command_finish(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("way", ["at the end of the drain", "at a second signal"])
+@pytest.mark.sampled
 def test_an_unfinished_command_is_killed_and_its_job_is_released(
     way: str, store: Store, start: Start, tmp_path: Path
 ) -> None:
@@ -196,6 +200,7 @@ def test_an_unfinished_command_is_killed_and_its_job_is_released(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start: Start) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)
@@ -206,6 +211,7 @@ def test_a_job_is_released_if_the_stop_also_ends_its_command(store: Store, start
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_ctrl_c_starts_a_graceful_shutdown_and_does_not_reach_the_command(
     store: Store, start: Start, tmp_path: Path
 ) -> None:

@@ -16,6 +16,7 @@ from alkstore.consume import maintenance
 from alkstore.consume.maintenance import QueueActivity, _histogram
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.consumers import Consumer
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     LONG_S,
@@ -83,6 +84,7 @@ def test_a_worker_reports_its_busy_handlers_for_each_queue(
 
 
 @pytest.mark.parametrize("when", ["again and again", "at the end"])
+@pytest.mark.sampled
 def test_a_worker_reports_the_outcomes_of_attempts(
     store: Store, activity: Rows, when: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
@@ -128,6 +130,7 @@ def test_the_last_check_in_includes_attempts_that_were_not_aggregated_yet(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_a_timed_out_handler_is_counted_once(store: Store, activity: Rows, gate: Gate) -> None:
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(1)
@@ -160,6 +163,7 @@ def test_a_consumer_checks_in_while_it_processes_a_job(
     assert activity() == [("q", 1, 0, 0, 1, 1)]
 
 
+@on_sqlite
 def test_consume_counts_an_unsettled_job_as_done_when_the_loop_continues(
     store: Store, activity: Rows
 ) -> None:
@@ -202,6 +206,7 @@ def test_async_handlers_and_consumers_are_counted(
     until(lambda: activity() == [("p", 0, 0, 1, 1, 1), ("q", 1, 1, 0, 2, 2)])
 
 
+@on_sqlite
 def test_consume_does_not_count_a_job_as_done_when_the_loop_raises(
     store: Store, activity: Rows
 ) -> None:
@@ -247,6 +252,7 @@ def test_a_duration_is_counted_in_the_right_histogram_bucket(ms: int, place: int
     assert _histogram(counters.run_times) == [0] * (place - 1) + [1]
 
 
+@on_sqlite
 def test_check_ins_can_be_disabled(store: Store, workers: Rows, activity: Rows) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)

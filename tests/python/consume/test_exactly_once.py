@@ -74,6 +74,7 @@ def handle(store, event, saver=save):
 @pytest.mark.slow
 @pytest.mark.parametrize("saver", [save, save_in_sql])
 @pytest.mark.parametrize(("batch", "save_s"), [(3, 600.0), (100, 600.0), (3, 0.0)])
+@pytest.mark.sampled
 def test_skipped_and_failed_events_do_not_affect_the_others(
     store, target, orders, monkeypatch, caplog, saver, batch, save_s
 ):
@@ -151,6 +152,7 @@ def test_the_async_loop_processes_each_event_once(store, target, orders):
 @pytest.mark.slow
 @pytest.mark.parametrize("saver", [save, save_in_sql])
 @pytest.mark.parametrize("change", ["back", "forward", "unsubscribe"])
+@pytest.mark.sampled
 def test_the_loop_follows_an_operators_change_to_the_consumer(store, orders, saver, change):
     offsets = [event.offset for event in orders.read_after(0)]
     changes = {

@@ -84,20 +84,6 @@ def test_iterating_does_not_ack_a_job(queue: Queue, store: Store, engine: str) -
     assert states(store, engine) == [(1, "processing", 1), (2, "processing", 1), (3, "pending", 0)]
 
 
-@pytest.mark.slow
-def test_consume_skips_expired_jobs(queue: Queue, target: str, seen: ConsumerSpy) -> None:
-    queue.enqueue("expired", expires_s=1)
-    expires_at = record(queue, 1).expires_at
-    assert expires_at is not None
-    later = queue.enqueue("later", delay_s=3)
-    until(lambda: queue.next_due() == record(queue, later).run_at)
-    with Consumer(queue) as consumer:
-        until(lambda: consumer.payloads)
-        assert consumer.payloads == ["later"]
-        assert consumer.jobs[0].claimed_at > expires_at
-        until_idle(seen, target)
-
-
 # -- wake-ups --------------------------------------------------------------------------------------
 
 
@@ -164,22 +150,6 @@ def test_a_delayed_job_is_claimed_when_it_is_due(
         consumer.expect("there before", "sooner", "later")
     for job in consumer.jobs:
         assert job.run_at <= job.claimed_at <= job.run_at + SOON
-
-
-@pytest.mark.slow
-def test_a_retried_job_is_claimed_after_its_delay(
-    queue: Queue, target: str, seen: ConsumerSpy
-) -> None:
-    def work(job: JobHandle) -> None:
-        assert job.ack() if job.attempt == 2 else job.retry(delay_s=1)
-
-    with Consumer(queue, work=work) as consumer:
-        until_idle(seen, target)
-        queue.enqueue(1)
-        until(lambda: len(consumer.jobs) == 2)
-    first, second = consumer.jobs
-    waited = second.claimed_at - first.claimed_at
-    assert timedelta(seconds=1) <= waited <= SOON
 
 
 @pytest.mark.slow

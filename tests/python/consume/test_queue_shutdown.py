@@ -35,6 +35,7 @@ from tests.python.helpers.consumers import (
     states,
     until_idle,
 )
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 
 
@@ -48,6 +49,7 @@ def test_an_idle_consumer_stops_immediately(queue: Queue, target: str, seen: Con
         until_idle(seen, target)
 
 
+@on_sqlite
 def test_consume_claims_nothing_if_the_stop_token_is_already_set(
     queue: Queue, seen: ConsumerSpy
 ) -> None:
@@ -132,6 +134,7 @@ def test_a_prefetched_job_that_another_worker_took_over_is_not_released(
     assert states(store, engine) == [(1, "processing", 2), (2, "processing", 2)]
 
 
+@on_sqlite
 def test_consume_rejects_invalid_arguments_before_iteration(queue: Queue) -> None:
     bad: Any
     for bad in ("a\0b", "\ud800", 7, None, "", "x" * 256):
@@ -200,6 +203,7 @@ print("ended", flush=True)
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("how", "number"), [("stop", signal.SIGTERM), ("ctrl-C", signal.SIGINT)])
+@pytest.mark.sampled
 def test_a_signal_ends_a_consumer_that_waits(
     queue: Queue, target: str, how: str, number: int
 ) -> None:

@@ -41,6 +41,7 @@ def test_the_example_projects_tests_pass(manage: Manage) -> None:
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_migrate_upgrades_the_schema_of_the_previous_release(
     manage: Manage, engine: str, database: str
 ) -> None:
@@ -80,6 +81,7 @@ def manage_as(manage: Manage, database: str) -> Iterator[Manage]:
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_the_worker_runs_tasks_and_schedules_and_reconnects(
     manage: Manage, manage_as: Manage, database: str
 ) -> None:

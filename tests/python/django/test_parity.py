@@ -15,5 +15,6 @@ def python() -> str:
     return sys.executable  # it has pydantic, which App needs
 
 
+@pytest.mark.slow
 def test_both_task_apis_agree(manage: Manage) -> None:
     assert "\nOK" in run_cases(manage("test", "--noinput", "-v2", "parity_cases"))

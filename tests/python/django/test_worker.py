@@ -48,6 +48,7 @@ DJANGO_ADMIN = [sys.executable, "-m", "django"]
 PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
 
 
+@pytest.mark.sampled
 def test_a_single_file_project(manage, python, database, monkeypatch):
     settings = {"ENGINE": "django.db.backends.sqlite3", "NAME": database}
     if "://" in database:

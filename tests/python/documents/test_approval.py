@@ -33,6 +33,7 @@ def page(queue, target):
         yield page
 
 
+@pytest.mark.sampled
 def test_a_task_runs_at_the_approval_or_the_timeout(page, store, engine, queue):
     assert not page.approve(2)  # too early
     ids = [page.request_approval(order) for order in (1, 2)]
@@ -45,6 +46,7 @@ def test_a_task_runs_at_the_approval_or_the_timeout(page, store, engine, queue):
     assert count(store, engine, "true") == 0
 
 
+@pytest.mark.sampled
 def test_a_signal_that_races_with_the_timeout_reports_what_the_job_sees(page, queue, clock):
     orders = range(40)
     for order in orders:

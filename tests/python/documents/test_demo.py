@@ -186,6 +186,7 @@ def test_digests_and_line_counts_are_recorded(finished: Any) -> None:
     ],
     ids=["wrong digest", "no digest", "no record", "done twice"],
 )
+@pytest.mark.sampled
 def test_a_wrong_checksum_record_is_reported(
     finished: Any, tampering: str, problem: str, capsys: pytest.CaptureFixture[str]
 ) -> None:
@@ -218,6 +219,7 @@ def test_a_changed_file_is_reported(finished: Any, capsys: pytest.CaptureFixture
     ],
     ids=["not begun", "not finished", "lost"],
 )
+@pytest.mark.sampled
 def test_lost_jobs_give_exit_code_1(
     demo: ModuleType,
     target: str,

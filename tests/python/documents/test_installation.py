@@ -88,6 +88,7 @@ def test_the_committed_installers_match_the_sql_command_and_run_in_the_shells() 
 
 @pytest.mark.parametrize("in_transaction", [False, True])
 @pytest.mark.parametrize("upgrade", [False, True])
+@pytest.mark.sampled
 def test_a_sqlite_editor_runs_the_committed_installer(upgrade: bool, in_transaction: bool) -> None:
     script = (ROOT / "docs/install/alkstore-sqlite.sql").read_text(encoding="utf-8")
     if in_transaction:

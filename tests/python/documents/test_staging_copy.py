@@ -95,6 +95,7 @@ def test_a_worker_on_an_untreated_copy_runs_productions_jobs(staging):
 
 
 @pytest.mark.parametrize("starts_early", [False, True])
+@pytest.mark.sampled
 def test_a_worker_runs_only_stagings_own_jobs(staging, command, starts_early):
     def listed(*arguments):
         return objects(command(*arguments, "--json", "--url", staging.target)[1])

@@ -72,6 +72,7 @@ def test_tasks_run_without_a_configured_sdk_or_trace_headers(page: ModuleType) -
 
 
 @pytest.mark.parametrize("function", [send, send_async])
+@pytest.mark.sampled
 def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType, function: Any) -> None:
     spans: list[dict[str, Any]] = []
     errors: list[str] = []

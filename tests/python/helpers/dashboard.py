@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import pytest
-
 from alkstore import web
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
-
-on_sqlite = pytest.mark.parametrize("engine", ["sqlite"], indirect=True)
 
 
 def get(app, url):

@@ -135,6 +135,7 @@ CANCEL_FORM = "cancel-batch?queue=reports&id=1"
 
 @pytest.mark.slow
 @pytest.mark.parametrize("error", [KeyboardInterrupt(), alkstore.Unavailable("gone")])
+@pytest.mark.sampled
 def test_an_interrupted_cancel_can_be_repeated(command, store, views, monkeypatch, error):
     set_batch_size(monkeypatch, 2)
     batch(store, 5, "reports/tenant=a")
@@ -233,6 +234,7 @@ def test_a_bulk_revive_commits_children_before_their_parents(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("end", ["ack", "cancel", "retry and cancel"])
+@pytest.mark.sampled
 def test_a_finished_batch_is_shown_from_the_history(command, store, target, end):
     command("history", "reports", "--keep", "1d")
     reports = store.queue("reports/tenant=a")

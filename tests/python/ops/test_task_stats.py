@@ -11,8 +11,9 @@ from alkstore.ops.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
-from tests.python.helpers.dashboard import get, on_sqlite, post, seen
+from tests.python.helpers.dashboard import get, post, seen
 from tests.python.helpers.html import Page, client
+from tests.python.helpers.tiers import on_sqlite
 
 
 @pytest.fixture(autouse=True)

@@ -90,6 +90,7 @@ def run(tmp_path, store):
 @pytest.mark.slow
 @pytest.mark.parametrize("options", ["", "processes=1"])
 @pytest.mark.parametrize("setup", ["", "logging.basicConfig()"])
+@pytest.mark.sampled
 def test_a_worker_in_a_program(run, target, setup, options):
     run(LIBRARY.format(setup=setup, options=options), "shop.py", target)
 

@@ -24,6 +24,7 @@ OWN = [
 
 
 @pytest.mark.parametrize("own", OWN)
+@pytest.mark.sampled
 def test_every_kind_of_job_gets_the_defaults_unless_its_task_has_a_value(installed_target, own):
     clock = Clock(installed_target)
     with closing(App(installed_target, **DEFAULTS)) as app:

@@ -66,6 +66,7 @@ def test_a_result_has_an_error_if_history_is_turned_off_while_the_child_runs(eng
 
 
 @pytest.mark.parametrize("way", ["ack", "async", "continue_with"])
+@pytest.mark.sampled
 def test_a_late_result_has_an_error_as_soon_as_the_parent_can_start(engine_app, way):
     seen, store = [], engine_app.store
     engine_app.history(keep_s=600)

@@ -78,6 +78,7 @@ def check_log(store, folder, command):
 
 
 @modes
+@pytest.mark.sampled
 def test_an_app_logs_each_attempt_once(store, target, tmp_path, options):
     (tmp_path / "jobs.py").write_text(APP.format(target=str(target)) + TASKS)
     check_log(store, tmp_path, ["alkstore", "worker", "jobs:app", *options])

@@ -69,6 +69,7 @@ def test_history_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("burst", [False, True])
+@pytest.mark.sampled
 def test_a_worker_prunes_history_even_in_a_queue_that_it_does_not_serve(installed_target, burst):
     clock = Clock(installed_target)
     with closing(App(installed_target)) as app, ThreadPoolExecutor(1) as pool:

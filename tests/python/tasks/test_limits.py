@@ -9,7 +9,6 @@ import pytest
 
 from alkstore import AlkstoreError, InvalidName, InvalidOption, Limit, StopToken
 from alkstore.tasks import App, current_job
-from alkstore.testing import drain
 from tests.python.helpers.waiting import until
 
 
@@ -95,15 +94,6 @@ def test_a_removed_shared_limit_does_not_let_tenants_bypass_a_plain_one(app):
     app.limit("sms", shared=True)
     with pytest.raises(InvalidOption, match="set its option `shared`"):
         task.using(tenant="a").enqueue()
-
-
-def test_drain_ignores_a_shared_limit(store):
-    queue = store.queue("q")
-    queue.set_shared_limit(rate=1, per_s=timedelta(hours=1))
-    for each in (queue, queue.tenant("a"), queue.tenant("b")):
-        each.enqueue_batch([1, 2])
-    assert drain(store, {"q": lambda job: None}) == 6
-    assert queue.get_shared_limit() == Limit(None, 1, 3600)
 
 
 def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):

@@ -10,6 +10,7 @@ from pydantic import BaseModel
 from alkstore.tasks import App
 from alkstore.testing import drain
 from tests.python.helpers.clock import Clock, after
+from tests.python.helpers.tiers import on_sqlite
 
 
 class Channel(Enum):
@@ -41,6 +42,7 @@ def enqueue(app, payloads, function=send):
 
 
 @pytest.mark.parametrize("function", [send, send_async])
+@pytest.mark.sampled
 def test_a_newer_worker_runs_what_an_older_one_released(
     engine_app, installed_target, caplog, function
 ):
@@ -58,6 +60,7 @@ def test_a_newer_worker_runs_what_an_older_one_released(
 
 @pytest.mark.slow
 @pytest.mark.parametrize(("age_s", "releases"), [(2880, 12), (86_400, 10)])
+@pytest.mark.sampled
 def test_jobs_wait_for_an_hour_and_at_least_ten_times(
     engine_app, installed_target, age_s, releases
 ):
@@ -70,6 +73,7 @@ def test_jobs_wait_for_an_hour_and_at_least_ten_times(
     assert [job.last_error[:12] for job in jobs()] == ["unknown task"] + ["invalid_payl"] * 5
 
 
+@on_sqlite
 def test_a_malformed_payload_or_a_wrong_type_dies_at_once(engine_app):
     payloads = [7, {"task": 7}, *({"task": "send", "args": args} for args in ({}, ["x"], [[1]]))]
     jobs = enqueue(engine_app, payloads)
@@ -97,6 +101,7 @@ class DataclassOrder:
     ("old_model", "expected"),
     [(Order, {"id": 7}), (DataclassOrder, {"id": 7}), (ClosedOrder, {"id": 7, "gift": True})],
 )
+@on_sqlite
 def test_an_old_worker_drops_a_new_field_unless_its_model_forbids_extra_ones(
     engine_app, installed_target, old_model, expected
 ):

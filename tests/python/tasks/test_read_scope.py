@@ -29,6 +29,7 @@ def reads(task, job_id):
 
 
 @pytest.mark.parametrize("tenant", [None, "a", "a/tenant=é"])
+@pytest.mark.sampled
 def test_a_read_covers_all_tenants_unless_it_names_one(engine_app, tenant):
     step = declare(engine_app)
     engine_app.store.queue(step.queue).set_history(600)

@@ -41,6 +41,7 @@ if __name__ == "__main__":
 
 
 @pytest.mark.parametrize("option", ["concurrency", "processes"])
+@pytest.mark.sampled
 def test_a_job_runs_again_if_its_continuation_was_rejected(installed_target, tmp_path, option):
     Clock(installed_target)
     (tmp_path / "shop.py").write_text(SCRIPT)
@@ -50,6 +51,7 @@ def test_a_job_runs_again_if_its_continuation_was_rejected(installed_target, tmp
 
 @pytest.mark.parametrize("run", [drain, lambda *args: Worker(*args, burst=True).run()])
 @pytest.mark.parametrize("method", ["set_progress", "set_result", "heartbeat"])
+@pytest.mark.sampled
 def test_a_job_runs_again_after_any_rejected_call(store, clock, method, run):
     queue, replies = store.queue("q", backoff_base_s=0), []
     queue.set_history(600)

@@ -80,6 +80,7 @@ def status_of(app, *declaration):
 
 @pytest.mark.parametrize("how", ["return", "set", "set without keep_result"])
 @pytest.mark.parametrize("annotation", [dict, None])
+@pytest.mark.sampled
 def test_the_json_form_of_a_result_is_stored(engine_app, annotation, how):
     values, forms = zip(*FORMS, strict=True)
     status = status_of(engine_app, annotation, {"all": values}, how)

@@ -35,6 +35,7 @@ def enqueue_batch(app, tenant=None, **child_options):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("tenant", [None, "acme"])
+@pytest.mark.sampled
 def test_the_parent_of_an_expired_child_runs(engine_app, clock, run, tenant):
     runs = enqueue_batch(engine_app, tenant, expires_s=5)
     clock.advance(6)
@@ -43,6 +44,7 @@ def test_the_parent_of_an_expired_child_runs(engine_app, clock, run, tenant):
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_a_child_may_expire_while_other_jobs_run(engine_app, clock, run):
     runs = enqueue_batch(engine_app, "acme", expires_s=5)
     engine_app.store.queue("b").pause()
@@ -52,6 +54,7 @@ def test_a_child_may_expire_while_other_jobs_run(engine_app, clock, run):
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_the_first_sweep_precedes_the_first_job(engine_app, clock, run):
     states = []
     task = engine_app.task(lambda: states.append(task.get_job(expired).state), name="look")
@@ -63,6 +66,7 @@ def test_the_first_sweep_precedes_the_first_job(engine_app, clock, run):
 
 
 @pytest.mark.slow
+@pytest.mark.sampled
 def test_the_parent_of_a_child_that_a_claim_dead_letters_runs(engine_app, clock, run):
     runs = enqueue_batch(engine_app, "acme", max_attempts=1, visibility_timeout_s=5)
     assert engine_app.store.queue("b").tenant("acme").claim_one("crashes")

@@ -48,6 +48,7 @@ def burst(app, queues=None):
         (UUID(int=7), "00000000-0000-0000-0000-000000000007"),
     ],
 )
+@pytest.mark.sampled
 def test_a_tenant_reaches_the_task_as_text(engine_app, tenant, text):
     deliver, runs = declare(engine_app)
     task = deliver.using(tenant=tenant)
@@ -72,6 +73,7 @@ def test_an_invalid_tenant_is_refused(app, tenant, message):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
+@pytest.mark.sampled
 def test_an_explicit_none_reads_only_jobs_without_a_tenant(installed_target, is_async):
     with closing(App(installed_target)) as app:
         app.history("default", keep_s=600)
@@ -217,6 +219,7 @@ def test_a_worker_role_needs_the_limit_to_be_stored(roles):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("run", [burst, drain])
+@pytest.mark.sampled
 def test_tenants_are_parents_and_children(engine_app, run):
     deliver, runs = declare(engine_app)
 

@@ -51,6 +51,7 @@ def test_a_plain_worker_sweeps_only_with_sweep_s(store, clock):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("name", ["b", "b/tenant=acme"])
+@pytest.mark.sampled
 def test_a_child_may_expire_behind_a_limit(store, silent, name):
     children = store.queue(name)
     children.set_limit(rate=1, per_s=LONG_S)
@@ -78,6 +79,7 @@ def test_a_limit_may_hold_back_the_parent_after_the_last_sweep(store, silent):
     [(Busy, 1, False), (Unavailable, 4, False), (Unavailable, 1, True)],
     ids=["conflict", "outage", "lost reply"],
 )
+@pytest.mark.sampled
 def test_the_last_sweep_is_retried(store, clock, silent, monkeypatch, error, failures, commits):
     parents, sweep, calls = store.queue("a").tenant("acme"), batches.sweep, count()
     parent = add_parent(parents, store.queue("b"), expires_s=5)

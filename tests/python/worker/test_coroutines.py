@@ -31,6 +31,7 @@ from tests.python.helpers.workers import (
 )
 
 pytestmark = [
+    pytest.mark.sampled,
     pytest.mark.usefixtures("loop_kind"),
     pytest.mark.parametrize(
         "loop_kind", ["asyncio", pytest.param("uvloop", marks=pytest.mark.slow)], indirect=True

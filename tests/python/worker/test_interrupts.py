@@ -86,6 +86,7 @@ with alkstore.open(target) as store:
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["def", "async def"])
 @pytest.mark.parametrize(("how", "status"), [("return", 0), ("raise", 1), ("0", 0), ("7", 7)])
+@pytest.mark.sampled
 def test_a_forked_child_exits_when_the_handler_ends_and_runs_no_other_job(
     store: Store, target: str, how: str, status: int, kind: str
 ) -> None:

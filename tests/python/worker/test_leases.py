@@ -54,6 +54,7 @@ def test_a_delayed_claim_is_confirmed_and_its_job_runs(store, delay_first_claim,
 
 @pytest.mark.slow
 @CONSUMERS
+@pytest.mark.sampled
 def test_a_claim_that_lapsed_before_its_job_started_is_not_counted(
     store, clock, delay_first_claim, consumer
 ):

@@ -9,6 +9,7 @@ import alkstore
 from alkstore import Fail, InvalidOption, Retry, Worker
 from alkstore.testing import drain
 from alkstore.worker import HandlerLookup, Route, dispatcher
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, record, running, warnings
 
@@ -74,6 +75,7 @@ def stored_error(store, handler):
     return record(queue, job_id).last_error
 
 
+@on_sqlite
 def test_the_traceback_is_stored_below_the_error(store):
     lines = stored_error(store, lambda job: raised_here(ValueError("a\0b"))).splitlines()
     assert lines[:2] == ["ValueError: a\\0b", "Traceback (most recent call last):"]

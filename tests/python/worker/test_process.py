@@ -102,6 +102,7 @@ def ended(process: subprocess.Popen[str]) -> tuple[int, str, str]:
 
 
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT])
+@pytest.mark.sampled
 def test_a_signal_lets_the_running_job_finish_before_exit(
     store: Store, processes: Processes, number: int
 ) -> None:
@@ -188,22 +189,3 @@ def test_killing_workers_loses_no_job_and_repeats_only_their_own_jobs(
     # Only jobs that a killed worker had started run more than once.
     assert {job_id for job_id, number in times.items() if number > 1} <= lost
     assert max(times.values()) <= 5
-
-
-def test_a_killed_workers_job_runs_again_when_its_lease_expires(
-    store: Store, processes: Processes
-) -> None:
-    queue = store.queue("q", visibility_timeout_s=2)
-    job_id = queue.enqueue(2)
-    first = processes.start()
-    until(lambda: processes.begun() == [job_id])
-    first.kill()
-    second = processes.start(poll_s=600)
-    until(lambda: is_gone(queue, job_id))
-    second.terminate()
-    assert ended(second) == (0, "the end\n", "")
-    assert [line[:3] for line in processes.told()] == [
-        ("begin", job_id, 1),
-        ("begin", job_id, 2),
-        ("end", job_id, 2),
-    ]

@@ -195,6 +195,7 @@ def claims_ahead(monkeypatch: pytest.MonkeyPatch) -> None:
 
 @pytest.mark.usefixtures("claims_ahead")
 @pytest.mark.parametrize("stops", [False, True])
+@pytest.mark.sampled
 def test_a_failed_release_is_retried(
     target: str, engine: str, monkeypatch: pytest.MonkeyPatch, stops: bool
 ) -> None:

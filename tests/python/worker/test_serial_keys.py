@@ -53,6 +53,7 @@ def test_no_empty_claim_delays_the_ack_of_a_short_job(store, engine, monkeypatch
 
 
 @pytest.mark.parametrize("source", ["queue", "tenant", "outbox"])
+@pytest.mark.sampled
 def test_prefetched_keys_are_released_at_shutdown(store, gate, always_prefetch, source):
     served = store.outbox("q") if source == "outbox" else store.queue("q")
     queue = served.tenant("acme") if source == "tenant" else served
@@ -101,6 +102,7 @@ def test_prefetch_keys_needs_prefetching(store):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("is_noticed", [False, True], ids=["unnoticed", "after a heartbeat"])
+@pytest.mark.sampled
 def test_cancelling_a_prefetched_job_frees_its_key(
     store, gate, always_prefetch, monkeypatch, is_noticed
 ):

@@ -11,6 +11,7 @@ import pytest
 import alkstore
 from alkstore import JobHandle, StopToken, Store, StoreClosed, Worker
 from alkstore.worker import dispatcher
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     LONG_S,
@@ -172,6 +173,7 @@ def test_the_drain_timeout_releases_running_jobs_without_an_error(
     assert again.ack()
 
 
+@on_sqlite
 def test_a_drain_timeout_of_zero_releases_running_jobs_immediately(
     store: Store, gate: Gate
 ) -> None:
@@ -185,6 +187,7 @@ def test_a_drain_timeout_of_zero_releases_running_jobs_immediately(
 
 
 @pytest.mark.slow
+@on_sqlite
 def test_shutdown_without_a_drain_timeout_waits_for_the_handler(store: Store, gate: Gate) -> None:
     queue = store.queue("q", visibility_timeout_s=2)
     job_id = queue.enqueue(1)
@@ -196,6 +199,7 @@ def test_shutdown_without_a_drain_timeout_waits_for_the_handler(store: Store, ga
     assert is_gone(queue, job_id)
 
 
+@on_sqlite
 def test_a_worker_claims_nothing_if_the_stop_token_is_already_set(store: Store) -> None:
     queue = store.queue("q")
     job_id = queue.enqueue(1)

@@ -74,6 +74,7 @@ def serving(store, *queues, **options):
 @pytest.mark.parametrize(
     ("concurrency", "prefetch", "jobs"), [(1, 0, 100), (50, 0, 800), (1, 20, 500), (50, 50, 1700)]
 )
+@pytest.mark.sampled
 def test_busy_base_queues_get_equal_shares(
     store, tenants, other_tenants, concurrency, prefetch, jobs
 ):
@@ -86,6 +87,7 @@ def test_busy_base_queues_get_equal_shares(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("tenant", ["new", NOTICE_TENANT])
+@pytest.mark.sampled
 def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
     store, gate, asked, monkeypatch, tenant
 ):
@@ -102,6 +104,7 @@ def test_a_new_tenant_or_a_notice_does_not_wait_for_all_other_tenants(
 
 @pytest.mark.slow
 @pytest.mark.parametrize("concurrency", [1, 20])
+@pytest.mark.sampled
 def test_tenants_and_their_base_queue_take_turns_at_a_shared_slot(store, concurrency):
     fill(store, "q", 4, 10)
     fill(store, "q", 0, 10).set_shared_limit(concurrency=1)

@@ -17,6 +17,7 @@ from alkstore import Fail, InvalidName, InvalidOption, JobHandle, Retry, Store, 
 from tests.python.helpers.endings import (
     ENDINGS,
 )
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Calls, Gate, is_gone, record, running, settled, warnings
 
@@ -42,6 +43,7 @@ def test_a_job_is_acked_when_its_handler_returns(
     assert warnings(caplog) == []
 
 
+@on_sqlite
 def test_every_thread_gets_a_job_while_the_other_handlers_are_blocked(store: Store) -> None:
     """Threads wake one another, so a lost wake-up would leave a group incomplete."""
     store.queue("q", max_attempts=2).enqueue_batch(["meet", "pass", "pass"] * 8 * 40)
@@ -113,6 +115,7 @@ def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
     assert [" is dead " in text for text in warnings(caplog)] == [True, True]
 
 
+@on_sqlite
 def test_any_exception_from_a_handler_is_recorded(
     store: Store, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -144,6 +147,7 @@ async def async_generator(job: JobHandle) -> Any:
 
 
 @pytest.mark.parametrize("function", [coroutine, generator, async_generator])
+@on_sqlite
 def test_returning_an_unstarted_coroutine_or_generator_fails_the_attempt(
     store: Store, function: Any
 ) -> None:
@@ -277,6 +281,7 @@ def test_the_constructor_rejects_invalid_arguments() -> None:
             pytest.fail(f"{handlers} {options} passed for good")
 
 
+@on_sqlite
 def test_two_handlers_for_a_queue_are_refused(store: Store) -> None:
     with pytest.raises(InvalidOption):
         Worker(store, {"q": print, store.queue("q"): repr})

@@ -91,6 +91,7 @@ def at_once(callers: int, call: Callable[[], object]) -> tuple[list[object], flo
 @pytest.mark.parametrize("size", [1, 10, 32])
 @pytest.mark.parametrize("callers", [1, 30])
 @pytest.mark.parametrize("how", ["cut", "silent"])
+@pytest.mark.sampled
 def test_lost_connections_are_replaced_without_failing_a_call(
     pg_url: str, proxy: Proxy, watcher: psycopg.Connection, size: int, callers: int, how: str
 ) -> None:

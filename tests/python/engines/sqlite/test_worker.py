@@ -137,6 +137,7 @@ def busy_threads() -> Iterator[None]:
 
 @pytest.mark.slow
 @pytest.mark.usefixtures("busy_threads")
+@pytest.mark.usefixtures("on_sqlite_copies")
 def test_shutdown_at_any_moment_loses_no_ack_and_leaves_no_job_claimed() -> None:
     """Each iteration starts the shutdown at a different job."""
     for n in range(120):

@@ -34,6 +34,7 @@ async def async_checkout():
 @pytest.mark.parametrize(
     "task", ["checkout", pytest.param("async_checkout", marks=pytest.mark.slow)]
 )
+@pytest.mark.sampled
 def test_a_wait_is_reported_and_another_worker_can_serve_it(project, task, options):
     project.write(WAITING)
     job_id = project.enqueue(task)

@@ -141,6 +141,7 @@ def test_an_administrator_restores_a_dump_without_owners_and_privileges(pg_url):
     ids=["alone", "transaction-crlf"],
 )
 @pytest.mark.parametrize("upgrade", [False, True])
+@pytest.mark.sampled
 def test_a_sql_editor_runs_the_committed_installer(upgrade, wrapper, newline):
     script = (ROOT / "docs/install/alkstore-postgres.sql").read_text(encoding="utf-8")
     query = wrapper.format(script).replace("\n", newline)

@@ -33,6 +33,7 @@ def declare(app, schedule="@every 5m", name="refresh"):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("error", [Busy, Unavailable])
+@pytest.mark.sampled
 def test_each_call_before_the_first_claim_is_retried(target, monkeypatch, error):
     monkeypatch.setattr(Backoff, "next_s", lambda _: 0)
     started = []

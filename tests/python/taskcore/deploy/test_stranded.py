@@ -59,6 +59,7 @@ def adding_layout(task):
         (two, "report", "mail", "missing a required argument: 'layout'"),
     ],
 )
+@pytest.mark.sampled
 def test_stranded_schedules_are_reported_together_and_repaired(
     store, version, warnings, clock, monkeypatch, function, name, queue, problem
 ):
@@ -88,6 +89,7 @@ def test_stranded_schedules_are_reported_together_and_repaired(
 @pytest.mark.parametrize(
     ("when", "hours", "runs"), [(HOURLY, 2, 2), (HOURLY, 60, 60), ("@every 1h", 2, 1)]
 )
+@pytest.mark.sampled
 def test_due_runs_get_the_new_call_once(store, version, clock, name, when, hours, runs):
     version()[1].schedule(7, when, 7)
     clock.advance(hours * 3600)
