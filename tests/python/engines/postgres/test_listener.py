@@ -177,6 +177,25 @@ def test_a_refused_queue_leaves_no_extra_requests_behind(store: Store, pg_url: s
         assert stranger.execute(ASKED).fetchone() == (1,)
 
 
+@pytest.mark.parametrize("rounds", [0, 2], ids=["at once", "after more notifications"])
+def test_a_prefix_is_unmuted_when_its_backlog_ends(store, pg_url, monkeypatch, rounds):
+    monkeypatch.setattr(_postgres_notifier, "_UNMUTE_AFTER_S", 3600)
+    notifier, wanted = store._engine.notifier, frozenset({"q/tenant="})
+    notify = "SELECT pg_notify('q/tenant=', 'q/tenant=' || n) FROM generate_series(1, 2) n"
+    with closing(connections.connect_background(connections.parameters(pg_url))) as connection:
+        channels = _postgres_notifier._Channels(notifier, connection, "alkstore.")
+        monkeypatch.setattr(channels, "_in_progress_xids", set)
+        channels.listen(wanted)
+        monkeypatch.setattr(notifier, "has_backlog", lambda _: True)
+        for _ in range(1 + rounds):
+            connection.execute(notify)
+            channels.listen(wanted)
+            assert connection.execute(ASKED).fetchone() == (0,)
+        monkeypatch.setattr(notifier, "has_backlog", lambda _: False)
+        channels.listen(wanted)
+        assert connection.execute(ASKED).fetchone() == (1,)
+
+
 def test_the_listener_pauses_only_until_a_consumer_is_idle(
     store: Store, pg_url: str, monkeypatch: pytest.MonkeyPatch
 ) -> None:
