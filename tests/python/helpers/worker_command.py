@@ -64,7 +64,6 @@ class WorkerProcess:
     ) -> None:
         self._files = [directory / "stdout.txt", directory / "stderr.txt"]
         environment = os.environ | {"ALKSTORE_URL": target}
-        environment.pop("PYTHONUNBUFFERED", None)
         with self._files[0].open("w") as stdout, self._files[1].open("w") as stderr:
             self.process = subprocess.Popen(
                 # Unlike `python -m`, the console script does not search the current directory.
