@@ -163,12 +163,18 @@ def test_a_power_cut_at_any_point_leaves_every_job_in_one_place(
     rng = random.Random(f"{journal_mode} {synchronous}")
     told = Told()
     lost = False
+    checked: list[dict[str, bytes]] = []  # the disks that were audited with the current results
     for end, op in enumerate(log, start=1):
         if op.kind == "told":
             told.add(*op.args)
+            checked.clear()
+        files = disk_after(log[:end], start, rng)
+        if files in checked:
+            continue
+        checked.append(files)
         for file in tmp_path.glob("copy*"):
             file.unlink()
-        for name, content in disk_after(log[:end], start, rng).items():
+        for name, content in files.items():
             (tmp_path / name.replace("app", "copy")).write_bytes(content)
         copied = tmp_path / "copy.db"
         if keeps_what_was_told:
