@@ -51,21 +51,17 @@ def test_schedule_reads_the_payload_from_standard_input(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("arguments", "expected"),
-    [
+def test_schedule_rejects_invalid_arguments(command: Command, store: alkstore.Store) -> None:
+    for arguments, expected in [
         (("", "@every 1s", "q", "1"), "invalid_name: "),
         (("s", "hourly", "q", "1"), "invalid_spec: "),
         (("s", "@every 1s", "__alkstore_outbox_mail", "1"), "invalid_name: "),
         (("s", "@every 1s", "q", "{"), "invalid_payload: "),
         (("s", "@every 1s", "q", "1", "--max-attempts", "0"), "invalid_option: "),
-    ],
-)
-def test_schedule_rejects_invalid_arguments(
-    command: Command, store: alkstore.Store, arguments: tuple[str, ...], expected: str
-) -> None:
-    status, output, error = command("schedule", *arguments)
-    assert (status, output, error.startswith(f"alkstore: {expected}")) == (1, "", True)
+    ]:
+        status, output, error = command("schedule", *arguments)
+        assert (status, output) == (1, "")
+        assert error.startswith(f"alkstore: {expected}")
     assert command("schedules") == (0, "no schedules\n", "")
 
 

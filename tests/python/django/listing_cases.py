@@ -1,4 +1,4 @@
-"""Listings on Django's connection. test_listings.py runs this in the example project."""
+"""Listings on Django's connection. test_django.py runs this in the example project."""
 
 # ruff: noqa: PT009
 

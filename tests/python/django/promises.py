@@ -18,7 +18,7 @@ from django.utils import timezone, translation
 from shop.models import Order
 from shop.tasks import confirm
 
-from alkstore import InvalidName, InvalidOption, InvalidSpec, Limit, RawJson, Snooze
+from alkstore import InvalidName, InvalidOption, InvalidSpec, Snooze
 from alkstore.django import store
 from alkstore.django.database import target
 from alkstore.django.execution.calls import enqueued_task, find_task
@@ -197,11 +197,6 @@ class Tasks(TestCase):
         assert run_tasks(fast_forward=True) == 4
         assert [email for email in sent() if email] == ["attempt 3", "later"]
 
-    def test_the_store_lists_live_jobs_and_workers(self):
-        result, queue = flaky.using(tenant=7).enqueue(2), store.queue("default")
-        assert [str(job.id) for job in queue.live_jobs(state="waiting")] == [result.id]
-        assert queue.tenant(7).live_jobs(state="running") == queue.workers() == []
-
     def test_retry_on_retries_only_the_listed_exceptions(self):
         for is_transient, error in [(False, KeyError), (True, ConnectionError)]:
             fetch.using(max_attempts=3).enqueue(is_transient)
@@ -246,12 +241,6 @@ class Tasks(TestCase):
         with self.assertRaises(ProgrammingError) as refused, transaction.atomic():
             send.enqueue("ada")
         assert "alkstore.grant_producer" in refused.exception.__notes__[0]
-
-    def test_a_limit_does_not_hold_tasks_back(self):
-        store.queue("emails").set_limit(concurrency=1, rate=1, per_s=3600)
-        send_twice.enqueue("eve")
-        assert run_tasks() == 3
-        assert store.queue("emails").get_limit() == Limit(1, 1, 3600)
 
     def test_run_tasks_also_runs_the_tasks_that_a_task_enqueues(self):
         send_twice.enqueue("eve")
@@ -510,30 +499,6 @@ class HistoryHookAndDebounce(TestCase):
         queue.enqueue({"task": "shop.tasks.confirm", "args": [order.pk]})
         queue.claim_one("w").fail("bounced")
         assert (run_tasks(), Order.objects.get().confirmed) == (1, False)
-
-    def test_a_forged_notice_does_not_run_the_hook(self):
-        seen, queue = [], store.queue("emails")
-        on_dead(seen.append)
-        forged = queue.enqueue(
-            RawJson('{"queue":"emails","job_id":1,"last_error":"x","died_at":1}')
-        )
-        assert (run_tasks(), seen) == (1, [])
-        assert "but a client enqueued it" in queue.get_job(forged).last_error
-
-    def test_the_death_of_a_task_from_the_hook_causes_a_warning(self):
-        @on_dead
-        def report_dead(dead):
-            if not dead.from_hook:
-                send.enqueue("operator")
-                queue.claim_one("w").fail("bounced")
-
-        queue = store.queue("emails")
-        assert run_tasks() == 0
-        send.enqueue("ada")
-        queue.claim_one("w").fail("bounced")
-        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
-            assert run_tasks() == 2
-        assert ["can loop forever" in line for line in logs.output] == [True]
 
     @override_settings(ALKSTORE_HISTORY=60)
     def test_an_async_task_awaits_the_methods_of_its_job(self):

@@ -36,7 +36,7 @@ from tests.python.helpers.waiting import until
 
 def test_the_example_projects_tests_pass(manage: Manage) -> None:
     assert "\nOK" in run_cases(
-        manage("test", "--noinput", "-v2", "shop", "promises", "check_cases")
+        manage("test", "--noinput", "-v2", "shop", "promises", "check_cases", "listing_cases")
     )
 
 

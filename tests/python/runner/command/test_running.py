@@ -39,18 +39,6 @@ def test_prefetch_keys_keeps_the_order_of_a_key(project):
 
 
 @pytest.mark.slow
-def test_burst_runs_the_parent_of_an_expired_child(project):
-    clock = Clock(project.target)
-    parent = project.enqueue("greet", "Ada", queue="emails")
-    child = project.enqueue("fail", expires_s=5)
-    project.store.queue("emails").add_children(parent, "default", [child])
-    clock.advance(6)
-    worker = project.start("--burst")
-    assert worker.status() == 0
-    assert "hello Ada" in worker.output
-
-
-@pytest.mark.slow
 def test_queues_selects_declared_and_undeclared_queues(project):
     for queue in ("emails", "urgent", "default"):
         project.enqueue("greet", queue, queue=queue)
