@@ -116,10 +116,10 @@ def test_a_queue_and_an_outbox_of_the_same_name_are_independent(
     store: Store, outbox: Outbox
 ) -> None:
     queue, another = store.queue("mail"), store.outbox("post")
-    message = outbox.enqueue("message", expires_s=1)
+    message = outbox.enqueue("message")
     assert queue.next_due() is None
     assert queue.claim_one("w") is None
-    job = queue.enqueue("job", expires_s=1)
+    job = queue.enqueue("job")
     for stranger in (queue, another):
         assert stranger.get_job(message) is None
         assert stranger.cancel(message) is False
