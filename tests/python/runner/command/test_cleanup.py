@@ -125,9 +125,8 @@ def started(folder, api, middleware):
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize("middleware", [pytest.param("plain", marks=pytest.mark.slow), "awaiting"])
+@pytest.mark.parametrize("middleware", ["plain", "awaiting"])
 @pytest.mark.parametrize("api", PROGRAMS)
-@pytest.mark.sampled
 def test_a_task_cleans_up_and_middleware_sees_the_failure(queue, tmp_path, api, middleware):
     timed, endless = (queue.enqueue({"task": f"shop.{name}"}) for name in ("timed", "endless"))
     with started(tmp_path, api, middleware) as worker:
