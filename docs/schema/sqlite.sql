@@ -4857,4 +4857,4 @@ FROM (
   FROM shown f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.22.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.23.0';
