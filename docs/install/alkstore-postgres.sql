@@ -72,47 +72,48 @@ BEGIN
           _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules, _doctor_server,
           _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due,
           _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_serial_key,
-          _postponed_parents, _schedule_clocks, activity, backlog_history, batches, child_jobs, consumers, dead_job_details,
-          dead_jobs, doctor, finished_job_details, job_history, jobs, limit_usage, limits, live_job_details, locks,
-          planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules, shared_limits,
-          streams, task_activity, task_stats, tenant_stats, workers}'::pg_catalog.name[]),
-        ('trigger', '{_place_batch, _prune_locks}'::pg_catalog.name[]),
+          _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history, batches, child_jobs, consumers,
+          dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs, limit_usage, limits, live_job_details,
+          locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules,
+          shared_limits, streams, task_activity, task_stats, tenant_stats, workers}'::pg_catalog.name[]),
+        ('trigger', '{_check_dump, _place_batch, _prune_locks}'::pg_catalog.name[]),
         ('function', '{_acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit, _admit_shared,
           _advance_job_ids, _advance_sequence, _advance_stream_sequences, _allowance, _alone, _anonymize_children,
           _awaited_results, _backoff_s, _base_queue, _begin, _bury, _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked,
-          _cancel_unstarted, _channel, _check_batch, _check_calendar, _check_count, _check_durations, _check_histogram,
-          _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload, _check_public_name,
-          _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim, _count_backlog, _cut,
-          _decline, _delete_attempts, _delete_ended_batches, _delete_statuses, _doctor_jobs, _doctor_sequences, _empty_batch,
-          _end_claims, _end_keyed, _end_statuses, _end_tracked, _enqueue, _enqueue_keyed, _erase_jobs, _erase_parent_queues,
-          _erase_serial, _erase_settings, _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues,
-          _fire, _fire_keyed, _forget_children, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_live_child,
-          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_mostly_dead, _is_of_tenant, _is_outdated,
-          _is_unchecked, _is_within_batch, _keep_predecessors, _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end,
-          _lock_to_end, _lock_tracked, _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _may_notify,
-          _merge_task_activity, _move_to, _next_planned, _notice_form, _notify, _notify_if_always, _now, _open_batch,
-          _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pick, _pick_from_mark, _pick_from_mark,
-          _pick_merged, _pick_slowly, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _prune_backlog_samples,
-          _prune_inherited_limits, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside,
-          _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_skips, _refuse_name, _rejoin,
-          _rejoin_batches, _release, _release_lock, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked,
-          _revoke_defaults, _rights, _round_ms, _rows_read, _runs_until, _sample_backlog, _save_schedule, _scan_tenants,
-          _send_notices, _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_limit, _successor,
-          _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn,
-          _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake,
-          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _with_key, _write_receipt, ack, ack_batch, ack_with_results,
-          acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
-          claim_job, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch,
-          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job,
-          get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
-          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
-          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
-          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
-          publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock, replace_job,
-          reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, save_offset, schedule,
-          set_dead_notice, set_history, set_limit, set_notify_default, set_payload_limit, set_progress, set_result,
-          set_schedule, set_shared_limit, settle_batch, subscribe, sweep_expired, sweep_expired, trigger_run, trigger_schedule,
-          trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _cancel_unstarted, _channel, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations,
+          _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload,
+          _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim,
+          _count_backlog, _cut, _decline, _delete_attempts, _delete_ended_batches, _delete_statuses, _doctor_jobs,
+          _doctor_sequences, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _enqueue, _enqueue_keyed,
+          _erase_jobs, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until, _find_erasable,
+          _find_mark, _find_parent_queues, _fire, _fire_keyed, _forget_children, _grant, _grant_tables, _has_backlog,
+          _has_due_entry, _has_live_child, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_mostly_dead,
+          _is_of_tenant, _is_outdated, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
+          _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end, _lock_to_end, _lock_tracked, _lose_result, _make_way,
+          _mark_batch, _mark_key, _mark_scope, _may_notify, _merge_task_activity, _move_to, _next_planned, _notice_form,
+          _notify, _notify_if_always, _now, _open_batch, _open_status, _opens_at, _outbox_queue, _pages_read,
+          _parent_queue_form, _pick, _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _pin_shard, _place_batch,
+          _plan, _prepare_publishing, _promote, _prune_backlog_samples, _prune_inherited_limits, _prune_locks, _prune_receipts,
+          _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches,
+          _record_cancelled, _record_skips, _refuse_name, _rejoin, _rejoin_batches, _release, _release_lock,
+          _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read,
+          _runs_until, _sample_backlog, _save_schedule, _scan_tenants, _send_notices, _set_mark, _settled_offset, _shared_name,
+          _shorten_walk, _stop_row, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
+          _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page,
+          _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant,
+          _with_key, _write_receipt, ack, ack_batch, ack_with_results, acquire_lock, active_tenants, add_children, cancel,
+          cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_with_capacity, claim_with_key_prefetch,
+          debounce, discard, end_claims, enqueue, enqueue_batch, erase_tenant, extend_calendar, fail, find_claims,
+          fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent, get_status, grant_application,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
+          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
+          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
+          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
+          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
+          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default,
+          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
+          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
+          wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -253,7 +254,6 @@ BEGIN
   END IF;
   IF to_regnamespace('@alkstore@') IS NULL THEN
     CREATE SCHEMA @alkstore@;
-    COMMENT ON SCHEMA @alkstore@ IS 'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.';
     RETURN;
   END IF;
   IF current_setting('alkstore.upgrade_from') = '' AND EXISTS (
@@ -281,10 +281,33 @@ BEGIN
   INTO fault
   FROM pg_catalog.pg_namespace n, pg_catalog.pg_roles r
   WHERE n.oid = to_regnamespace('@alkstore@') AND r.rolname = current_user;
-  IF fault IS NOT NULL THEN
+  -- DROP EXTENSION leaves the empty schema with its owner and grants. It is replaced, so that they do not prevent a new installation.
+  IF fault IS NOT NULL AND EXISTS (
+    SELECT FROM pg_catalog.pg_namespace n
+    WHERE n.oid = to_regnamespace('@alkstore@') AND pg_has_role(n.nspowner, 'USAGE')
+      AND starts_with(obj_description(n.oid, 'pg_namespace'), 'alkstore: a durable job queue.')
+      AND NOT EXISTS (SELECT FROM pg_catalog.pg_depend d WHERE d.refclassid = 'pg_namespace'::regclass AND d.refobjid = n.oid AND d.deptype = 'n'))
+  THEN
+    DROP SCHEMA @alkstore@;
+    CREATE SCHEMA @alkstore@;
+  ELSIF fault IS NOT NULL THEN
     RAISE EXCEPTION 'schema % %', to_regnamespace('@alkstore@'), fault
       USING ERRCODE = 'object_not_in_prerequisite_state',
-            HINT = format('alkstore needs a schema of its own. Use a new schema, or an empty one that %I owns and no other role can create objects in.', current_user);
+            HINT = format('alkstore needs a schema of its own. Use a new schema, or an empty one that %I owns and no other role can create objects in.', current_user)
+              || CASE WHEN current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on' THEN ''
+                WHEN starts_with(fault, 'belongs') THEN ' To give the extension to the owner of this schema, use SET ROLE, or pg_restore --role.'
+                ELSE ' CREATE EXTENSION uses the first schema in search_path; add SCHEMA public to get a schema named alkstore.' END;
+  END IF;
+END $$;
+
+DO $$
+BEGIN
+  -- A comment that the user wrote is kept.
+  IF starts_with(obj_description(to_regnamespace('@alkstore@'), 'pg_namespace'), 'alkstore: a durable job queue.') IS NOT FALSE THEN
+    COMMENT ON SCHEMA @alkstore@ IS
+'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.
+The core calls are enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired.
+Each has a comment with an example.';
   END IF;
 END $$;
 
@@ -374,7 +397,8 @@ BEGIN
     (13, '_ended_batch', 'SHARE'),
     (14, '_status', 'SHARE'),
     (15, '_task_activity', 'SHARE'),
-    (16, '_backlog_sample', 'SHARE')
+    (16, '_backlog_sample', 'SHARE'),
+    (17, '_setting', CASE WHEN earlier < '{0,23,0}' THEN 'SHARE ROW EXCLUSIVE' END)  -- gets a trigger
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');
@@ -421,10 +445,13 @@ BEGIN
   PERFORM set_config('alkstore.callers_lock_timeout', callers_timeout, true);
   SET LOCAL lock_timeout = '3s';
 
+  PERFORM set_config('alkstore.procedures_disabled', coalesce(bool_and(p.prosecdef)::text, ''), true)  -- for upgrades/0.23.0.sql
+  FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id AND p.prokind = 'p';
+
   -- Save all privileges. The owner's are included, so the list also records the name of every object that existed before.
   PERFORM set_config('alkstore.grants', (
     SELECT json_agg(g)::text FROM (
-      SELECT 'FUNCTION' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable
+      SELECT 'ROUTINE' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable
       FROM pg_catalog.pg_proc p, aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a WHERE p.pronamespace = schema_id
       UNION
       SELECT 'TABLE', v.relname, a.grantee, a.privilege_type, a.is_grantable
@@ -1098,13 +1125,13 @@ AS $$
     ('producer', '{enqueue, enqueue_batch, replace_job, debounce, add_children, child_jobs, get_batch, get_parent,
       outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
     ('application', '{enqueue, enqueue_batch, cancel, cancel_batch, get_batch, get_status, payload_limit}'::text[]),
-    ('worker', '{claim, claim_job, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
+    ('worker', '{claim, claim_job, run_jobs, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
       claim_with_capacity, claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired,
-      child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results, get_child_results,
-      get_history, is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits, get_job, outbox_claim,
-      outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job, outbox_sweep_expired, acquire_lock,
-      renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset, trim_stream, check_in, check_out,
-      check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
+      sweep_all, child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results,
+      get_child_results, get_history, is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits,
+      get_job, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
+      outbox_sweep_expired, acquire_lock, renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset,
+      trim_stream, check_in, check_out, check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
     ('scheduler', '{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
       resume_schedule, fire_schedules, lead_schedules, resign_schedules, schedules, schedule_details, schedule_status,
       planned_runs, locks, payload_limit, _now}'::text[]),
@@ -9715,7 +9742,8 @@ BEGIN
   FOR call, setting IN
     SELECT p.oid, CASE WHEN p.prosecdef THEN 'DateStyle = ISO' ELSE 'citus.propagate_set_commands = local' END
     FROM pg_catalog.pg_proc p
-    WHERE p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND (p.prosecdef OR p.proname IN ('_begin', '_count_backlog', '_fire_keyed', '_make_way'))
+    WHERE p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND p.prokind = 'f'
+      AND (p.prosecdef OR p.proname IN ('_begin', '_count_backlog', '_fire_keyed', '_make_way'))
   LOOP
     EXECUTE pg_catalog.format('ALTER FUNCTION %s SET %s', call, setting);
   END LOOP;
@@ -10783,6 +10811,114 @@ WHERE l.held_by = 'concurrency'
     OR l.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.processing > 0))
   OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.ready > 0 AND NOT t.paused);
 
+-- Checks the version of an extension's dump when it is restored, and keeps the roles' grants in such dumps. A plain installation
+-- has these objects too, but does not need them, because its dumps contain all of its definitions.
+--
+-- Changes: privileges in the system catalogs; none of alkstore's tables.
+-- Locks: those of ALTER EXTENSION, GRANT and REVOKE.
+
+-- A dump's CREATE EXTENSION has no version, so a restore loads the rows into whichever version the server has. extension.sql
+-- therefore adds the row dumped_version to the dump of _setting, with three digits for each part of the version. It is never stored.
+CREATE OR REPLACE FUNCTION @alkstore@._check_dump() RETURNS trigger
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+DECLARE
+  -- Generated by make generate: last upgrade step
+  last_step int[] := '{0, 23, 0}'::int[];
+  -- End of generated lines
+  dumped int[] := ARRAY[NEW.value / 1000000, NEW.value / 1000 % 1000, NEW.value % 1000]::int[];
+  installed int[] := string_to_array(@alkstore@.version(), '.')::int[];
+BEGIN
+  IF NEW.name = 'dumped_procedures' THEN  -- they were enabled in the dumped database; see upgrades/0.23.0.sql
+    ALTER PROCEDURE @alkstore@.run_jobs SECURITY INVOKER;
+    ALTER PROCEDURE @alkstore@.sweep_all SECURITY INVOKER;
+  ELSIF dumped NOT BETWEEN last_step AND installed THEN
+    RAISE EXCEPTION 'a dump of alkstore % cannot be restored into version %', array_to_string(dumped, '.'), @alkstore@.version()
+      USING ERRCODE = 'object_not_in_prerequisite_state', HINT = format(
+        'Install the files of that version. In an empty database, run CREATE EXTENSION alkstore SCHEMA %s VERSION %L as the owner. '
+        'Restore there, ignoring the error that the schema exists, and then run ALTER EXTENSION alkstore UPDATE.',
+        CASE WHEN TG_TABLE_SCHEMA ~ '^alkstore$' THEN 'public' ELSE quote_ident(TG_TABLE_SCHEMA) END, array_to_string(dumped, '.'));
+  ELSIF dumped < installed THEN
+    RAISE WARNING 'restoring a dump of alkstore % into version %', array_to_string(dumped, '.'), @alkstore@.version()
+      USING HINT = 'The rows need no conversion. Call the grant functions again, so that the roles can make the newer calls.';
+  END IF;
+  RETURN NULL;
+END $$;
+
+DO $$
+BEGIN
+  -- Check first, so that later upgrades need no lock on the table.
+  IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = '@alkstore@._setting'::regclass AND t.tgname = '_check_dump') THEN
+    CREATE TRIGGER _check_dump BEFORE INSERT ON @alkstore@._setting
+    FOR EACH ROW WHEN (starts_with(NEW.name, 'dumped_')) EXECUTE FUNCTION @alkstore@._check_dump();
+    ALTER TABLE @alkstore@._setting ENABLE ALWAYS TRIGGER _check_dump;  -- a restore may set session_replication_role
+  END IF;
+END $$;
+
+-- Every GRANT or REVOKE in an extension's script makes PostgreSQL record all privileges of that object as the extension's own, in
+-- pg_init_privs. pg_dump omits these, because it expects CREATE EXTENSION to grant them again. Only a script can correct the record,
+-- and only a statement outside a script can grant without changing it.
+--
+-- This view lists the objects whose record names a role other than their owner, with statements that revoke their privileges and
+-- grant them again. A table and its columns count as one object, as they do for REVOKE.
+CREATE OR REPLACE VIEW @alkstore@._undumped_grants AS
+WITH own AS (SELECT c.relnamespace AS id FROM pg_catalog.pg_class c WHERE c.oid = '@alkstore@._lock'::regclass)
+SELECT
+  -- Naming PUBLIC rewrites the record even if its roles are gone. That of a column is rewritten only if the column has a grant.
+  concat('GRANT SELECT (' || r.columns || ') ON ' || i.item || ' TO PUBLIC;', 'REVOKE ALL ON ', i.item, ' FROM PUBLIC', ', ' || g.grantees, ' CASCADE;')
+    AS revokes,
+  g.grants
+FROM (
+  SELECT 'ROUTINE', p.tableoid, p.oid, p.proowner, p.proacl FROM pg_catalog.pg_proc p WHERE p.pronamespace = (TABLE own)
+  UNION ALL
+  SELECT 'TABLE', c.tableoid, c.oid, c.relowner, c.relacl FROM pg_catalog.pg_class c WHERE c.relnamespace = (TABLE own)
+  UNION ALL
+  SELECT 'TYPE', t.tableoid, t.oid, t.typowner, t.typacl FROM pg_catalog.pg_type t WHERE t.typnamespace = (TABLE own)
+  UNION ALL
+  SELECT 'SCHEMA', n.tableoid, n.oid, n.nspowner, n.nspacl FROM pg_catalog.pg_namespace n WHERE n.oid = (TABLE own)
+) o (kind, class, id, owner, acl),
+LATERAL (SELECT o.kind || ' ' || (pg_identify_object(o.class, o.id, 0)).identity AS item) i,
+LATERAL (
+  SELECT string_agg(quote_ident(c.attname), ', ') AS columns
+  FROM pg_catalog.pg_init_privs p JOIN pg_catalog.pg_attribute c ON c.attrelid = p.objoid AND c.attnum = p.objsubid
+  WHERE p.classoid = o.class AND p.objoid = o.id) r,
+LATERAL (
+  SELECT string_agg(DISTINCT n.grantee, ', ') AS grantees, string_agg(
+    format(
+      'GRANT %s %s ON %s TO %s %s;', a.privilege, '(' || quote_ident(p.attname) || ')', i.item, n.grantee,
+      CASE WHEN a.grantable THEN 'WITH GRANT OPTION' END), '' ORDER BY a.position) AS grants
+  FROM (
+    SELECT NULL::name, o.acl
+    UNION ALL SELECT c.attname, c.attacl FROM pg_catalog.pg_attribute c WHERE o.kind = 'TABLE' AND c.attrelid = o.id AND NOT c.attisdropped
+  ) p (attname, acl),
+    aclexplode(p.acl) WITH ORDINALITY a (grantor, grantee, privilege, grantable, position),
+    LATERAL (SELECT CASE a.grantee WHEN 0 THEN 'PUBLIC' ELSE a.grantee::regrole::text END AS grantee) n
+  WHERE a.grantee <> o.owner) g
+WHERE EXISTS (
+  SELECT FROM pg_catalog.pg_init_privs p, aclexplode(p.initprivs) a WHERE p.classoid = o.class AND p.objoid = o.id AND a.grantee <> o.owner);
+
+-- Saves the grants, runs the extension's script, which revokes them, and grants them again. Other sessions see no change.
+CREATE OR REPLACE FUNCTION @alkstore@._keep_grants_in_dumps() RETURNS void
+LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
+AS $$
+DECLARE
+  version text := (
+    SELECT e.extversion FROM pg_catalog.pg_extension e JOIN pg_catalog.pg_depend d ON d.refobjid = e.oid AND d.deptype = 'e'
+    WHERE d.classid = 'pg_class'::regclass AND d.objid = '@alkstore@._lock'::regclass);
+  grants text;
+BEGIN
+  IF version IS NULL OR NOT EXISTS (TABLE @alkstore@._undumped_grants) THEN
+    RETURN;
+  END IF;
+  SELECT string_agg(u.grants, '') INTO grants FROM @alkstore@._undumped_grants u;
+  -- The transaction's ID, so that a setting from elsewhere cannot make an update revoke anything.
+  PERFORM set_config('alkstore.revoke_in', pg_current_xact_id()::text, true);
+  ALTER EXTENSION alkstore UPDATE TO '0';
+  EXECUTE format('ALTER EXTENSION alkstore UPDATE TO %L', version);
+  PERFORM set_config('alkstore.revoke_in', '', true);
+  EXECUTE coalesce(grants, '');
+END $$;
+
 -- Doctor's checks of the server: old snapshots, a filling NOTIFY queue, bloat, invalid indexes and disabled autovacuum.
 -- ops/doctor.sql explains the columns and the placeholders in remedies.
 
@@ -10967,7 +11103,8 @@ unrestricted AS (
    (1, 'operator', 'cancel'), (2, 'worker', 'claim'), (3, 'producer', 'enqueue'), (4, 'scheduler', 'schedule'), (5, 'viewer', 'queue_stats')
  ) k (n, kind, mark) ON k.mark = ANY (h.names)
  CROSS JOIN LATERAL (
-   SELECT ARRAY(SELECT unnest(@alkstore@._rights(k.kind)) EXCEPT SELECT unnest(h.names) ORDER BY 1) AS names) l
+   -- Only workers inside the database need the procedures, and a grant ON ALL FUNCTIONS skips them.
+   SELECT ARRAY(SELECT unnest(@alkstore@._rights(k.kind)) EXCEPT SELECT unnest(h.names || '{run_jobs,sweep_all}') ORDER BY 1) AS names) l
  -- A role that lacks half or more of a kind's privileges is assumed to have been granted a deliberate subset. The exception is a
  -- viewer without _now, which the views need.
  WHERE l.names <> '{}' AND (2 * cardinality(l.names) < cardinality(@alkstore@._rights(k.kind)) OR k.kind = 'viewer' AND '_now' = ANY (l.names))
@@ -10985,8 +11122,13 @@ SELECT
   'warning', 'open to everybody', lower(h.kind), NULL, 'every role with USAGE on the schema can use '
     || CASE WHEN bool_or(h.name = 'revoke_all') THEN 'all functions, as after a restore without privileges'
       ELSE string_agg(DISTINCT h.name, ', ') END,
-  'REVOKE ALL ON ALL ' || h.kind || ' IN SCHEMA %1$s FROM PUBLIC;'
-FROM held h WHERE h.grantee = 0 GROUP BY h.kind;
+  'REVOKE ALL ON ALL ' || replace(h.kind, 'FUNCTIONS', 'ROUTINES') || ' IN SCHEMA %1$s FROM PUBLIC;'
+FROM held h WHERE h.grantee = 0 GROUP BY h.kind
+UNION ALL
+SELECT
+  'warning', 'incomplete dumps', 'grants', NULL, 'pg_dump omits grants that PostgreSQL has recorded as part of the extension',
+  'SELECT %1$s._keep_grants_in_dumps();  -- as the owner of the extension'
+WHERE EXISTS (TABLE @alkstore@._undumped_grants);
 
 -- Doctor's check for sequences that are behind the stored rows, as after a move by logical replication. The remedy uses the
 -- same margin of 1000000 as core/sequences.sql. The highest job ID is an argument, so that this query reads no table that Citus
@@ -11889,6 +12031,269 @@ Errors: AK001 invalid_name.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';
 
+-- run_jobs is a worker that runs inside PostgreSQL.
+--
+-- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
+-- sets search_path first and after every COMMIT. Its declarations are resolved before that, so they qualify every name.
+--
+-- Changes: only through public calls and the handler.
+-- Locks: those of the calls, until the next COMMIT. The job's row stays locked while its handler runs.
+
+CREATE OR REPLACE PROCEDURE @alkstore@.run_jobs(
+  queue text,
+  handler text,
+  for_s double precision DEFAULT 58,  -- ends just before pg_cron starts the next call
+  until_idle boolean DEFAULT false,
+  worker_id text DEFAULT NULL)
+LANGUAGE plpgsql
+AS $$
+DECLARE
+  caller_path pg_catalog.text := pg_catalog.current_setting('search_path');
+  handler_id pg_catalog.regprocedure := pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)');
+  stop_at pg_catalog.timestamptz;
+  timeout interval;
+  handler_call pg_catalog.text;
+  -- In a round, each queue in `turns` gets one claim. Those that had a job make up the next round.
+  turns pg_catalog.text[] := '{}';
+  next_turns pg_catalog.text[] := '{}';
+  turn int := 1;
+  listed_at pg_catalog.timestamptz;
+  claimed_since_listing boolean;
+  job pg_catalog.record;
+  started_at pg_catalog.timestamptz;
+  is_idle boolean;
+  is_stopping boolean := false;
+  cancellation pg_catalog.text;
+  detail pg_catalog.text;
+  hint pg_catalog.text;
+  location pg_catalog.text;
+  -- For the next check-in.
+  check_in_at pg_catalog.timestamptz;
+  busy int;
+  reported_busy int;
+  done int := 0;
+  retried int := 0;
+  empty_histogram bigint[];
+  waited bigint[];
+  took bigint[];
+  bucket_starts interval[];
+  bucket int;
+BEGIN
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = '@alkstore@.run_jobs'::regproc) THEN  -- see upgrades/0.23.0.sql
+    RAISE EXCEPTION 'run_jobs is disabled, because Python packages before 0.23.0 would refuse this schema'
+      USING ERRCODE = 'object_not_in_prerequisite_state',
+            HINT = format('If none is in use, run as the owner: ALTER PROCEDURE %s SECURITY INVOKER;', '@alkstore@.run_jobs'::regproc);
+  END IF;
+  timeout := current_setting('statement_timeout')::interval;
+  check_in_at := clock_timestamp() + interval '10 seconds';
+  empty_histogram := array_fill(0::bigint, ARRAY[40]);
+  waited := empty_histogram;
+  took := empty_histogram;
+  bucket_starts := ARRAY(SELECT 2 ^ n * interval '1 ms' FROM generate_series(0, 38) n);
+  -- A mistake in the call must not use up the jobs' attempts.
+  SELECT format('SELECT %s.%I($1, $2)', p.pronamespace::regnamespace, p.proname) INTO handler_call FROM pg_catalog.pg_proc p
+  WHERE p.oid = handler_id AND p.prokind = 'f' AND has_function_privilege(p.oid, 'EXECUTE');
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'invalid_option: handler %(json, text) is not a function that role % can execute', handler, current_user
+      USING ERRCODE = 'AK003';
+  ELSIF (for_s > 0 AND for_s <= 2147483647) IS NOT TRUE THEN
+    RAISE EXCEPTION 'invalid_option: for_s must be positive and at most 2147483647, but is %', for_s USING ERRCODE = 'AK003';
+  ELSIF until_idle IS NULL THEN
+    RAISE EXCEPTION 'invalid_option: until_idle must be true or false' USING ERRCODE = 'AK003';
+  ELSIF NOT until_idle AND timeout BETWEEN '1 ms' AND make_interval(secs => for_s) THEN
+    RAISE EXCEPTION 'invalid_option: statement_timeout (%) would cancel this call', timeout
+      USING ERRCODE = 'AK003', HINT = format('Raise it above for_s, which is %s seconds.', for_s);
+  END IF;
+  stop_at := clock_timestamp() + make_interval(secs => for_s);
+  -- Successive calls share an ID and never check out, so that the worker stays listed between them.
+  worker_id := coalesce(worker_id, 'sql:' || left(queue, 60));
+  COMMIT;  -- "invalid transaction termination" here means that the CALL is inside a transaction block
+  SET LOCAL search_path = pg_catalog, pg_temp;
+
+  LOOP
+    is_idle := false;
+    is_stopping := is_stopping OR clock_timestamp() >= stop_at;
+    SELECT NULL::bigint AS job_id INTO job;
+
+    IF NOT is_stopping THEN
+      IF turn > cardinality(turns) THEN
+        -- A listing reads every tenant that has jobs, even delayed ones, so short rounds reuse it for a second.
+        IF next_turns = '{}' OR clock_timestamp() > listed_at + interval '1 second' THEN
+          -- The order is random because a call can end during a round. In a fixed order, the last tenants would never run.
+          next_turns := ARRAY(
+            SELECT name FROM (SELECT queue UNION ALL SELECT @alkstore@.active_tenants(queue)) listed (name)
+            WHERE name <> queue || '/tenant=__alkstore_notices' ORDER BY random());
+          listed_at := clock_timestamp();
+          claimed_since_listing := false;
+        END IF;
+        turns := next_turns;
+        next_turns := '{}';
+        turn := 1;
+      END IF;
+
+      SELECT * INTO job FROM @alkstore@.claim_with_capacity(turns[turn], worker_id, 1);
+      COMMIT;  -- the attempt now counts, even if the handler ends the session
+      SET LOCAL search_path = pg_catalog, pg_temp;
+      IF job.job_id IS NOT NULL THEN
+        next_turns := array_append(next_turns, job.queue);
+        claimed_since_listing := true;
+        turn := turn + 1;
+      ELSIF job.stopped_by = 'shared_limit' THEN
+        is_idle := true;  -- the limit holds back all tenants, so this one keeps its turn
+      ELSE
+        turn := turn + 1;
+        is_idle := turn > cardinality(turns) AND NOT claimed_since_listing;
+      END IF;
+      busy := CASE WHEN job.job_id IS NOT NULL THEN 1 WHEN is_idle THEN 0 ELSE busy END;
+      is_stopping := is_idle AND until_idle;
+    END IF;
+
+    -- A change of `busy` is reported at once, or doctor would see an idle worker beside a backlog.
+    IF is_stopping OR busy IS DISTINCT FROM reported_busy OR clock_timestamp() >= check_in_at THEN
+      PERFORM @alkstore@.check_in(
+        worker_id, queue, handlers => 1, busy => busy, done => done, retried => retried, waited => waited, took => took);
+      COMMIT;
+      SET LOCAL search_path = pg_catalog, pg_temp;
+      check_in_at := clock_timestamp() + interval '10 seconds';
+      reported_busy := busy;
+      done := 0;
+      retried := 0;
+      waited := empty_histogram;
+      took := empty_histogram;
+    END IF;
+    EXIT WHEN is_stopping;
+
+    IF is_idle THEN
+      PERFORM pg_sleep_until(least(clock_timestamp() + interval '1 second', stop_at));
+    ELSIF job.job_id IS NOT NULL THEN
+      -- The heartbeat locks the job, so no other worker can claim it however long the handler takes. The long lease is never
+      -- committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is already lost.
+      CONTINUE WHEN NOT @alkstore@.heartbeat(job.queue, job.job_id, job.attempt, extend_s => 2147483647);
+      started_at := clock_timestamp();
+      BEGIN
+        PERFORM set_config('search_path', caller_path, true);  -- for the handler and its deferred triggers
+        EXECUTE handler_call USING job.payload, job.queue;
+        IF NOT @alkstore@.ack(job.queue, job.job_id, job.attempt) THEN
+          RAISE 'the handler must not settle or cancel its own job';
+        END IF;
+        SET CONSTRAINTS ALL IMMEDIATE;  -- an error at COMMIT could not be caught
+        SET LOCAL search_path = pg_catalog, pg_temp;
+        done := done + 1;
+      EXCEPTION WHEN OTHERS OR assert_failure OR query_canceled THEN  -- OTHERS does not include these two
+        -- The server does not log an error that is caught, so this is its only record.
+        GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT, location = PG_EXCEPTION_CONTEXT;
+        PERFORM @alkstore@.retry(job.queue, job.job_id, job.attempt, concat_ws(
+          chr(10), SQLERRM, 'SQLSTATE: ' || SQLSTATE, 'DETAIL: ' || nullif(detail, ''), 'HINT: ' || nullif(hint, ''), 'CONTEXT: ' || location));
+        retried := retried + 1;
+        IF SQLSTATE = '57014' THEN  -- statement_timeout or pg_cancel_backend() must still end the call
+          cancellation := SQLERRM;
+          is_stopping := true;
+        END IF;
+      END;
+      bucket := 1 + width_bucket(job.claimed_at - job.run_at, bucket_starts);
+      waited[bucket] := waited[bucket] + 1;
+      bucket := 1 + width_bucket(clock_timestamp() - started_at, bucket_starts);
+      took[bucket] := took[bucket] + 1;
+    END IF;
+    COMMIT;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+  END LOOP;
+
+  IF cancellation IS NOT NULL THEN
+    RAISE query_canceled USING MESSAGE = cancellation;
+  END IF;
+END $$;
+COMMENT ON PROCEDURE @alkstore@.run_jobs(text, text, double precision, boolean, text) IS
+'Runs the jobs of `queue` and its tenants inside PostgreSQL, one at a time. The handler''s changes commit with the ack. An
+error rolls them back and retries the job. The procedure commits, so send the CALL by itself, outside a transaction block.
+
+- `handler`: the name of a function that takes `(payload json, queue text)`. It is found and run with the caller''s
+  `search_path` and privileges.
+- `for_s`: stop claiming after this many seconds, which can be a fraction.
+- `until_idle`: also return as soon as no job can be claimed.
+- `worker_id`: the name under which the worker checks in. Default: `sql:<queue>`.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  CREATE FUNCTION log_job(payload json, queue text) RETURNS void
+  LANGUAGE plpgsql AS ''BEGIN RAISE LOG USING MESSAGE = payload; END'';
+  CALL alkstore.run_jobs(''emails'', ''log_job'', until_idle => true);';
+
+-- sweep_all sweeps every queue and outbox. run_jobs.sql explains how a procedure sets its search_path.
+--
+-- Changes and locks: those of sweep_expired, with a COMMIT after each call.
+
+CREATE OR REPLACE PROCEDURE @alkstore@.sweep_all()
+LANGUAGE plpgsql
+AS $$
+DECLARE
+  names pg_catalog.text[];
+  name pg_catalog.text;
+  more boolean;
+BEGIN
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = '@alkstore@.sweep_all'::regproc) THEN  -- see upgrades/0.23.0.sql
+    RAISE EXCEPTION 'sweep_all is disabled, because Python packages before 0.23.0 would refuse this schema'
+      USING ERRCODE = 'object_not_in_prerequisite_state',
+            HINT = format('If none is in use, run as the owner: ALTER PROCEDURE %s SECURITY INVOKER;', '@alkstore@.sweep_all'::regproc);
+  END IF;
+  COMMIT;  -- fails inside a transaction block, even if there is nothing to sweep
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  -- The queues are listed only once, because the listing reads all jobs.
+  names := ARRAY(
+    WITH known (queue) AS (
+      SELECT queue FROM @alkstore@.queue_totals
+      UNION SELECT queue FROM @alkstore@.queue_settings
+      UNION SELECT queue FROM @alkstore@.limits
+      UNION SELECT subject FROM @alkstore@.doctor WHERE finding = 'unpruned history')
+    SELECT DISTINCT split_part(queue, '/tenant=', 1) FROM known);
+  -- Unfinished queues take turns, so that one backlog does not hold up the other queues.
+  WHILE names <> '{}' LOOP
+    name := names[1];
+    more := CASE
+      WHEN name ~ '^__alkstore_outbox_.' THEN (SELECT 1000 IN (expired, pruned) FROM @alkstore@.outbox_sweep_expired(substr(name, 19), 1000))
+      WHEN name !~ '^(__alkstore_|$)' THEN (SELECT 1000 IN (expired, pruned) FROM @alkstore@.sweep_expired(name, 1000))
+      ELSE false END;
+    COMMIT;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    names := CASE WHEN more THEN names[2:] || name ELSE names[2:] END;
+  END LOOP;
+END $$;
+COMMENT ON PROCEDURE @alkstore@.sweep_all() IS
+'Repeats `sweep_expired` on every queue and outbox, with their tenants, until nothing is left to sweep. The caller needs
+`grant_worker` and `grant_viewer`. The procedure commits, so send the CALL by itself, outside a transaction block.
+
+Example:
+  CALL alkstore.sweep_all();';
+
+-- Upgrade step from versions before 0.23.0, which runs after the procedures are created. It disables them where they would lock out
+-- older programs.
+--
+-- A Python package before 0.23.0 opens a schema only if its role trusts the owner (core/installed.sql), or if every public routine
+-- is SECURITY DEFINER. With that attribute a procedure cannot commit, so it raises an error that says how to enable it. Later
+-- upgrades keep the owner's choice, and so does an extension's dump (core/dumps.sql).
+DO $$
+DECLARE
+  is_upgrade boolean := current_setting('alkstore.upgrade_from') <> '';
+  is_disabled boolean := CASE WHEN is_upgrade THEN nullif(current_setting('alkstore.procedures_disabled'), '') END;
+BEGIN
+  IF is_disabled IS NULL THEN
+    SELECT NOT owner.rolsuper AND owner.oid <> d.datdba AND CASE
+      WHEN is_upgrade THEN EXISTS (SELECT FROM aclexplode(n.nspacl) a WHERE a.grantee <> owner.oid)
+      -- An extension is being restored (extension.sql), and its grants are not known yet.
+      ELSE current_setting('alkstore.as_extension', true) = 'on' AND current_setting('row_security') = 'off' END
+    INTO is_disabled
+    FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_roles owner ON owner.oid = n.nspowner, pg_catalog.pg_database d
+    WHERE n.oid = to_regnamespace('@alkstore@') AND d.datname = current_database();
+  END IF;
+  IF is_disabled THEN
+    ALTER PROCEDURE @alkstore@.run_jobs SECURITY DEFINER;
+    ALTER PROCEDURE @alkstore@.sweep_all SECURITY DEFINER;
+  END IF;
+END $$;
+
 -- The grant_* functions give a role the privileges of an application, producer, worker, scheduler, viewer or operator, as in
 -- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
 -- SECURITY DEFINER, so they can grant only what the caller could grant by hand.
@@ -11912,7 +12317,7 @@ BEGIN
   FOR call IN
     SELECT p.oid::regprocedure FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id AND p.proname = ANY (names)
   LOOP
-    EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', call, grantee);
+    EXECUTE format('GRANT EXECUTE ON ROUTINE %s TO %s', call, grantee);
   END LOOP;
   FOR ops_view IN
     SELECT v.oid::regclass FROM pg_catalog.pg_class v
@@ -11963,14 +12368,14 @@ BEGIN
       IF other.has_grants OR other.id = target THEN
         RAISE WARNING 'role % could call every function in schema % through PUBLIC, and now has only its own grants', other.id, schema_id;
       ELSE
-        EXECUTE format('GRANT EXECUTE ON FUNCTION %s TO %s', (
+        EXECUTE format('GRANT EXECUTE ON ROUTINE %s TO %s', (
           SELECT string_agg(p.oid::regprocedure::text, ', ') FROM pg_catalog.pg_proc p
           WHERE p.pronamespace = schema_id AND p.proname = ANY (@alkstore@._rights('operator') || '{_revoke_defaults}')), other.id);
         RAISE WARNING 'role % could make every call in schema % through PUBLIC, and keeps that access', other.id, schema_id
           USING HINT = 'To restrict the role, call the grant functions that it needs, such as grant_producer.';
       END IF;
     END LOOP;
-    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM PUBLIC', schema_id);
+    EXECUTE format('REVOKE ALL ON ALL ROUTINES IN SCHEMA %s FROM PUBLIC', schema_id);
   END IF;
 
   -- Revoke the default privileges that apply to the role, directly or through a group. Other grantees that already have USAGE on
@@ -11978,7 +12383,7 @@ BEGIN
   FOR other IN
     SELECT DISTINCT k.objects, CASE a.grantee WHEN 0 THEN 'public' ELSE pg_get_userbyid(a.grantee) END AS grantee
     FROM pg_catalog.pg_default_acl d
-    JOIN (VALUES ('f'::"char", 'functions'), ('r', 'tables'), ('S', 'sequences')) k (type, objects) ON k.type = d.defaclobjtype
+    JOIN (VALUES ('f'::"char", 'routines'), ('r', 'tables'), ('S', 'sequences')) k (type, objects) ON k.type = d.defaclobjtype
     CROSS JOIN aclexplode(d.defaclacl) a
     WHERE d.defaclnamespace IN (0, schema_id) AND a.grantee NOT IN (owner, d.defaclrole) AND CASE
       WHEN a.grantee = 0 THEN k.type <> 'f' AND NOT has_schema_privilege('public', schema_id, 'USAGE')
@@ -11993,7 +12398,7 @@ BEGIN
     SELECT p.proname FROM pg_catalog.pg_proc p, aclexplode(p.proacl) a
     WHERE p.pronamespace = schema_id AND p.proname IN ('_revoke_defaults', 'revoke_all') AND a.grantee = target)
   THEN
-    EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, target);
+    EXECUTE format('REVOKE ALL ON ALL ROUTINES IN SCHEMA %s FROM %s', schema_id, target);
     RAISE WARNING 'role % could make every call in schema %, and now has only its own grants', target, schema_id;
   END IF;
 END $$;
@@ -12029,15 +12434,15 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT @alkstore@._revoke_defaults(grant_worker.role); SELECT @alkstore@._grant(grant_worker.role, 'worker') $$;
 -- Generated by make generate: grant_worker
 COMMENT ON FUNCTION @alkstore@.grant_worker(text) IS
-'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `heartbeat`,
-`ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `recover_claims`, `claim_with_capacity`,
+'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `run_jobs`,
+`heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `recover_claims`, `claim_with_capacity`,
 `claim_with_key_prefetch`, `settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
-`get_batch`, `get_parent`, `get_status`, `set_progress`, `set_result`, `ack_with_results`, `get_child_results`,
-`get_history`, `is_notice`, `active_tenants`, `get_job`, `outbox_claim`, `outbox_claim_with_capacity`,
-`outbox_claim_with_key_prefetch`, `outbox_get_job`, `outbox_sweep_expired`, `acquire_lock`, `renew_lock`,
-`release_lock`, `subscribe`, `read_stream`, `last_offset`, `save_offset`, `trim_stream`, `check_in`, `check_out`,
-`check_in_tasks`, and the views `child_jobs`, `queue_settings`, `limits`, `limit_usage` and `shared_limits`. Only the
-owner of the schema can call this function.
+`sweep_all`, `get_batch`, `get_parent`, `get_status`, `set_progress`, `set_result`, `ack_with_results`,
+`get_child_results`, `get_history`, `is_notice`, `active_tenants`, `get_job`, `outbox_claim`,
+`outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`, `outbox_get_job`, `outbox_sweep_expired`,
+`acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`, `save_offset`, `trim_stream`,
+`check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`, `queue_settings`, `limits`, `limit_usage` and
+`shared_limits`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_worker(''example_app'');';
@@ -12097,7 +12502,7 @@ BEGIN
     RAISE EXCEPTION 'cannot revoke the privileges of role %, which owns alkstore and runs its functions', owner
       USING ERRCODE = 'invalid_grant_operation';
   END IF;
-  EXECUTE format('REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %s FROM %s', schema_id, grantee);
+  EXECUTE format('REVOKE ALL ON ALL ROUTINES IN SCHEMA %s FROM %s', schema_id, grantee);
   EXECUTE format('REVOKE ALL ON ALL TABLES IN SCHEMA %s FROM %s', schema_id, grantee);
   EXECUTE format('REVOKE ALL ON SCHEMA %s FROM %s', schema_id, grantee);
 END $$;
@@ -12124,7 +12529,7 @@ BEGIN
       'REVOKE ALL ON SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL TABLES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL SEQUENCES IN SCHEMA %1$s FROM %2$s CASCADE;
-      REVOKE ALL ON ALL FUNCTIONS IN SCHEMA %1$s FROM %2$s CASCADE;
+      REVOKE ALL ON ALL ROUTINES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s, %9$s, %10$s FROM %2$s CASCADE',
       to_regnamespace('@alkstore@'), grantee, '@alkstore@.claimed_job'::regtype, '@alkstore@.fired_schedule'::regtype,
       '@alkstore@.stream_event'::regtype, '@alkstore@.claim_result'::regtype, '@alkstore@.settled_job'::regtype, '@alkstore@.parent_job'::regtype,
@@ -12209,7 +12614,8 @@ BEGIN
   FOR call, setting IN
     SELECT p.oid, CASE WHEN p.prosecdef THEN 'DateStyle = ISO' ELSE 'citus.propagate_set_commands = local' END
     FROM pg_catalog.pg_proc p
-    WHERE p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND (p.prosecdef OR p.proname IN ('_begin', '_count_backlog', '_fire_keyed', '_make_way'))
+    WHERE p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND p.prokind = 'f'
+      AND (p.prosecdef OR p.proname IN ('_begin', '_count_backlog', '_fire_keyed', '_make_way'))
   LOOP
     EXECUTE pg_catalog.format('ALTER FUNCTION %s SET %s', call, setting);
   END LOOP;
@@ -12232,6 +12638,7 @@ DECLARE
   indexes text[] := '{}';
   making text;
   obstacles text;
+  owner_role text := current_setting('role');
 BEGIN
   PERFORM set_config('alkstore.installing', '', true);
   IF current_setting('alkstore.upgrade_from') = '' THEN
@@ -12270,7 +12677,10 @@ BEGIN
     END IF;
     -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
     IF current_setting('alkstore.as_extension', true) = 'on' THEN
+      -- After a restore or pg_upgrade, the schema's owner may not own the extension.
+      PERFORM set_config('role', current_setting('alkstore.extension_role'), true);
       EXECUTE format('ALTER EXTENSION alkstore DROP %s %s', CASE old.kind WHEN 'r' THEN 'TABLE' ELSE 'SEQUENCE' END, old.relation);
+      PERFORM set_config('role', owner_role, true);
     END IF;
   END LOOP;
 
@@ -12289,7 +12699,7 @@ BEGIN
     FROM json_to_recordset(current_setting('alkstore.grants')::json)
       g (kind text, name text, grantee oid, privilege text, grantable boolean)
     JOIN (
-      SELECT 'FUNCTION', p.proname, p.oid::regprocedure::text FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id
+      SELECT 'ROUTINE', p.proname, p.oid::regprocedure::text FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id
       UNION ALL
       SELECT 'TABLE', v.relname, v.oid::regclass::text FROM pg_catalog.pg_class v
       WHERE v.relnamespace = schema_id AND v.relkind IN ('v', 'r', 'S')
@@ -12418,6 +12828,7 @@ BEGIN
       -- _now existed before 0.8.0, but workers did not need it. Before 0.14.0, viewers did not have get_job and get_history.
       AND had.names @> ARRAY(
         SELECT unnest(@alkstore@._rights(k.kind)) INTERSECT SELECT unnest(owner.names) EXCEPT SELECT '_now' WHERE k.kind = 'worker'
+        EXCEPT SELECT unnest('{run_jobs,sweep_all}'::text[])  -- a grant ON ALL FUNCTIONS skips procedures
         EXCEPT SELECT unnest('{get_job,get_history}'::text[]) WHERE k.kind = 'viewer' AND current_setting('alkstore.upgrade_from')::int[] < '{0,14,0}')
       -- If many objects had been dropped, holding all of the remaining ones proves nothing. The role must also hold a privilege
       -- that is specific to this kind.
@@ -12445,7 +12856,7 @@ BEGIN
     RAISE dependent_objects_still_exist USING DETAIL = obstacles;
   END IF;
   FOR old IN
-    SELECT 'FUNCTION' AS kind, string_agg(p.oid::regprocedure::text, ', ') AS names FROM pg_catalog.pg_proc p
+    SELECT 'ROUTINE' AS kind, string_agg(p.oid::regprocedure::text, ', ') AS names FROM pg_catalog.pg_proc p
     WHERE p.pronamespace = schema_id AND starts_with(p.proname, '_old_') HAVING count(*) > 0
     UNION ALL
     SELECT 'TABLE', string_agg(c.oid::regclass::text, ', ') FROM pg_catalog.pg_class c
@@ -12489,7 +12900,8 @@ BEGIN
     EXIT WHEN current_setting('alkstore.installed')::boolean;
     SET LOCAL client_min_messages = warning;
   END LOOP;
-  PERFORM set_config('client_min_messages', caller_messages, true), set_config('role', caller_role, true);
+  PERFORM set_config('client_min_messages', caller_messages, true);
+  PERFORM set_config('role', caller_role, true) WHERE caller_role <> current_setting('role');
   PERFORM set_config('search_path', caller_path, true);
 END
 $alkstore_installer$;

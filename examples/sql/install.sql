@@ -6,7 +6,5 @@
 BEGIN;
 CREATE SCHEMA shop;
 SET LOCAL search_path = shop;
-\ir run_jobs.sql
-\ir sweep.sql
 \ir shop.sql
 COMMIT;

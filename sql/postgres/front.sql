@@ -218,12 +218,13 @@ $script$;
 
 \ir front/schedules.sql
 
--- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages and grants.
+-- Copy the functions that run on the router itself: wake-up notifications, pub/sub messages, sweep_all and grants.
+-- A router has no run_jobs, because a handler's changes could not commit with the ack.
 SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
   version, _now, wake_channel, mute, _wake, _wake_key, _notify, _channel, notify, _check_public_name, _refuse_name, _check_payload,
-  _may_notify, _wake_requested, _wake_tenant,
+  _may_notify, _wake_requested, _wake_tenant, sweep_all,
   _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _grant_tables, _revoke_defaults, _rights}'))
 ORDER BY p.proname;
 
@@ -342,7 +343,8 @@ WITH call AS (
       -- End of generated lines
     ) AS only_reads
   FROM pg_catalog.pg_proc p, jsonb_to_record(:'spread_calls'::jsonb -> p.proname::text) s (test text, statements text)
-  WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|(revoke_all|version|wake_channel|mute|notify|(set_)?notify_default)$)'
+  WHERE p.pronamespace = 'alkstore'::regnamespace AND p.prokind = 'f'
+    AND p.proname !~ '^(_|grant_|(revoke_all|version|wake_channel|mute|notify|(set_)?notify_default)$)'
 )
 SELECT
   format(
@@ -426,8 +428,8 @@ SELECT
       CASE c.shape WHEN 'value' THEN 'RETURN answer' END))
 FROM call c ORDER BY c.name;
 
-SELECT format('COMMENT ON FUNCTION %s IS %L;', p.oid::regprocedure, obj_description(p.oid, 'pg_proc'))
-FROM pg_catalog.pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^_' ORDER BY p.proname;
+SELECT format('COMMENT ON ROUTINE %s IS %L;', p.oid::regprocedure, obj_description(p.oid, 'pg_proc'))
+FROM pg_catalog.pg_proc p WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|run_jobs$)' ORDER BY p.proname;
 
 \ir front/grants.sql
 

@@ -22,6 +22,12 @@ from tests.lint.postgres import without_meta_commands
 PINNED = "SET search_path = pg_catalog, pg_temp"
 # Operators call the clock directly through the views, so it is checked without the added setting.
 CALLED_BY_USERS = "alkstore._now()"
+# These cannot have a SET clause. pgspot still checks their bodies, and so does postgres.py.
+PROCEDURES = (
+    "alkstore.sweep_all()",
+    "alkstore.run_jobs(queue text,handler text,for_s double precision,until_idle boolean,"
+    "worker_id text)",
+)
 
 
 def check(sql: Path) -> list[str]:
@@ -59,7 +65,9 @@ def pgspot(text: str) -> list[str]:
     with tempfile.NamedTemporaryFile("w", suffix=".sql", encoding="utf-8") as file:
         file.write(text)
         file.flush()
-        command = [sys.executable, "-m", "pgspot", "--proc-without-search-path", CALLED_BY_USERS]
+        command = [sys.executable, "-m", "pgspot"]
+        for routine in (CALLED_BY_USERS, *PROCEDURES):
+            command += ["--proc-without-search-path", routine]
         result = subprocess.run([*command, file.name], capture_output=True, text=True)
     if result.returncode == 0:
         return []

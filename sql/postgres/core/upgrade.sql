@@ -50,7 +50,8 @@ BEGIN
     (13, '_ended_batch', 'SHARE'),
     (14, '_status', 'SHARE'),
     (15, '_task_activity', 'SHARE'),
-    (16, '_backlog_sample', 'SHARE')
+    (16, '_backlog_sample', 'SHARE'),
+    (17, '_setting', CASE WHEN earlier < '{0,23,0}' THEN 'SHARE ROW EXCLUSIVE' END)  -- gets a trigger
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');
@@ -97,10 +98,13 @@ BEGIN
   PERFORM set_config('alkstore.callers_lock_timeout', callers_timeout, true);
   SET LOCAL lock_timeout = '3s';
 
+  PERFORM set_config('alkstore.procedures_disabled', coalesce(bool_and(p.prosecdef)::text, ''), true)  -- for upgrades/0.23.0.sql
+  FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id AND p.prokind = 'p';
+
   -- Save all privileges. The owner's are included, so the list also records the name of every object that existed before.
   PERFORM set_config('alkstore.grants', (
     SELECT json_agg(g)::text FROM (
-      SELECT 'FUNCTION' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable
+      SELECT 'ROUTINE' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable
       FROM pg_catalog.pg_proc p, aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a WHERE p.pronamespace = schema_id
       UNION
       SELECT 'TABLE', v.relname, a.grantee, a.privilege_type, a.is_grantable

@@ -1,6 +1,6 @@
 -- Part of front.sql. Prints its last step, which gives existing roles access to the functions and views that the router has gained.
 SELECT $script$
-REVOKE ALL ON ALL FUNCTIONS IN SCHEMA alkstore, alkstore_front FROM PUBLIC;
+REVOKE ALL ON ALL ROUTINES IN SCHEMA alkstore, alkstore_front FROM PUBLIC;
 DO $$
 DECLARE
   known text[] := current_setting('alkstore.known');

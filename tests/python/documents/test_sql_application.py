@@ -25,7 +25,7 @@ PAGE = read("guides/sql-application", "sql", "sh")
 [INSTALL] = blocks(PAGE, "sh")
 SETUP, ORDER, RESULTS, TRIGGER, SQLITE, CRON, DRAIN, WAIT, APPROVE = blocks(PAGE, "sql")
 
-RUN = "CALL run_jobs('q', 'handle', until_idle => true)"
+RUN = "CALL alkstore.run_jobs('q', 'handle', until_idle => true)"
 STATUSES = "SELECT status FROM shop.orders ORDER BY id"
 FINDINGS = "SELECT finding FROM alkstore.doctor WHERE subject IN ('q', 'sql:q')"
 # The handler records its job, and then runs the PL/pgSQL in the payload.
@@ -90,7 +90,6 @@ def shop(roles, admin):
 
 @pytest.fixture
 def worker_url(roles, admin):
-    admin.execute((EXAMPLE / "run_jobs.sql").read_text())
     admin.execute(HANDLER)
     return roles.create("worker")
 
@@ -116,7 +115,7 @@ def test_an_order_is_approved_or_times_out(shop, admin):
     admin.execute("SELECT alkstore.reschedule(queue, job_id, delay_s => 0) FROM alkstore.jobs")
     shop.execute("SELECT alkstore.trigger_schedule('shop report'), alkstore.fire_schedules()")
     shop.execute(DRAIN)
-    shop.execute("CALL shop.sweep_all()")
+    shop.execute("CALL alkstore.sweep_all()")
     assert column(shop, "SELECT shop.approve(4)") == [False]
     assert column(shop, STATUSES) == ["confirmed"] * 3 + ["timed out"]
     assert column(shop, "SELECT quantity FROM shop.stock") == [66]
@@ -182,11 +181,11 @@ def test_a_wrong_call_uses_no_attempt(admin, worker):
     worker.execute("SET statement_timeout = '50s'")
     for call, message in {
         odd: "is not a function that role",
-        "CALL run_jobs('q', 'missing')": "handler missing",
-        "CALL run_jobs('q', NULL)": "is not a function",
-        "CALL run_jobs(NULL, 'handle', 1)": "invalid_name",
-        "CALL run_jobs('q', 'handle', NULL)": "for_s must be positive",
-        "CALL run_jobs('q', 'handle')": "statement_timeout",
+        "CALL alkstore.run_jobs('q', 'missing')": "handler missing",
+        "CALL alkstore.run_jobs('q', NULL)": "is not a function",
+        "CALL alkstore.run_jobs(NULL, 'handle', 1)": "invalid_name",
+        "CALL alkstore.run_jobs('q', 'handle', NULL)": "for_s must be positive",
+        "CALL alkstore.run_jobs('q', 'handle')": "statement_timeout",
         f"SELECT 1; {RUN}": "invalid transaction termination",
     }.items():
         with pytest.raises(psycopg.Error, match=message):
@@ -204,7 +203,9 @@ def test_a_cancellation_fails_the_attempt_and_ends_the_call(admin, worker):
     enqueue(admin)
     with pytest.raises(errors.QueryCanceled):
         worker.execute(RUN)
-    found = column(admin, "SELECT retry_error FROM alkstore.jobs ORDER BY job_id")
+    found = column(
+        admin, "SELECT split_part(retry_error, chr(10), 1) FROM alkstore.jobs ORDER BY job_id"
+    )
     assert found == ["canceling statement due to user request", None]
     assert column(admin, "SELECT queue FROM effects") == []
 
@@ -227,7 +228,7 @@ def test_a_handler_keeps_its_job_after_the_visibility_timeout(admin, worker, end
             admin.execute("SELECT pg_advisory_unlock(1)")
         running.result()
     assert column(admin, "SELECT count(*) FROM effects") == [effects]
-    assert column(admin, "SELECT last_error FROM alkstore.dead_jobs") == dead
+    assert column(admin, "SELECT error_group FROM alkstore.dead_job_details") == dead
 
 
 def test_doctor_has_no_finding_between_two_calls_with_a_backlog(admin, worker):
@@ -235,7 +236,7 @@ def test_doctor_has_no_finding_between_two_calls_with_a_backlog(admin, worker):
         enqueue(admin, "PERFORM pg_sleep(0.3)", "run_at => now() - interval '2 minutes'")
     admin.execute("UPDATE alkstore._job SET created_at = run_at")
     assert column(admin, FINDINGS) == ["no worker"]
-    call = "CALL run_jobs('q', 'handle', 0.3)"
+    call = "CALL alkstore.run_jobs('q', 'handle', 0.3)"
     until(lambda: worker.execute(call) and len(column(admin, "SELECT id FROM effects")) >= 2)
     assert column(admin, FINDINGS) == []
     assert column(admin, "SELECT worker_id FROM alkstore.workers") == ["sql:q"]
@@ -248,7 +249,7 @@ def test_every_tenant_has_a_turn_before_any_has_two(admin, worker, tenants):
         FROM unnest(ARRAY['q', 'q/tenant=0', 'q/tenant=__alkstore_notices']) q;
         SELECT count(alkstore.enqueue('q/tenant=' || n, '1')) FROM generate_series(3, {tenants}) n
     """)
-    worker.execute("CALL run_jobs('q', 'handle', 600, until_idle => true)")
+    worker.execute("CALL alkstore.run_jobs('q', 'handle', 600, until_idle => true)")
     served = column(admin, "SELECT queue FROM effects ORDER BY id")
     assert len(set(served[:tenants])) == tenants
     assert served[:tenants] != sorted(served[:tenants])
@@ -261,7 +262,7 @@ def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
         SELECT alkstore.enqueue_batch('q/tenant=' || n, '[1, 2, 3]') FROM generate_series(1, 12) n
     """)
     with ThreadPoolExecutor() as pool:
-        running = pool.submit(worker.execute, "CALL run_jobs('q', 'handle')")
+        running = pool.submit(worker.execute, "CALL alkstore.run_jobs('q', 'handle')")
         until(lambda: len(column(admin, "SELECT id FROM effects")) >= 12)
         worker.cancel()
         assert isinstance(running.exception(), errors.QueryCanceled)
@@ -286,7 +287,7 @@ def test_jobs_take_effect_once_and_in_order_while_connections_are_killed(admin, 
 
     def work():
         with suppress(psycopg.OperationalError), connect(worker_url) as connection:
-            connection.execute("CALL run_jobs('q', 'handle', 1)")
+            connection.execute("CALL alkstore.run_jobs('q', 'handle', 1)")
         return not column(admin, live)
 
     def kill_after_progress():

@@ -1,15 +1,14 @@
-"""The statement under "Sweep everything" and examples/sql/sweep.sql leave nothing to sweep."""
+"""The statement under "Sweep everything" and sweep_all leave nothing to sweep."""
 
 import pytest
 
 from tests.python.documents.guides import for_engine, read, run_sql
-from tests.python.helpers.manual import ROOT, blocks
+from tests.python.helpers.manual import blocks
 from tests.python.helpers.workers import count, execute
 
 pytestmark = pytest.mark.slow
 
 SWEEP = blocks(read("guides/sql", "sql").partition("\n## Sweep everything\n")[2], "sql")[0]
-PROCEDURE = (ROOT / "examples/sql/sweep.sql").read_text()
 every_form = pytest.mark.parametrize(
     ("engine", "form"),
     [("sqlite", "statement"), ("postgres", "statement"), ("postgres", "procedure")],
@@ -31,7 +30,7 @@ def step(store, engine, target):
 def sweep(step, form, target):
     def sweep():
         if form == "procedure":
-            run_sql(PROCEDURE, target, f"{PROCEDURE} CALL sweep_all();")
+            run_sql(SWEEP, target, "CALL alkstore.sweep_all();")
         else:
             assert any(not step() for _ in range(20))
 

@@ -175,7 +175,7 @@ def test_privileges_granted_to_public_are_reported(doctor_db: DoctorDatabase) ->
         "open to everybody",
         "functions",
         "every role with USAGE on the schema can use cancel, discard",
-        "REVOKE ALL ON ALL FUNCTIONS IN SCHEMA alkstore FROM PUBLIC;",
+        "REVOKE ALL ON ALL ROUTINES IN SCHEMA alkstore FROM PUBLIC;",
     )
     assert tables == (*calls[:2], "tables", "every role with USAGE on the schema can use _job",
         "REVOKE ALL ON ALL TABLES IN SCHEMA alkstore FROM PUBLIC;")  # fmt: skip

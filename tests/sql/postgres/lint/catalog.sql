@@ -3,7 +3,9 @@ BEGIN;
 SELECT plan(13);
 
 CREATE TEMPORARY TABLE functions AS
-SELECT p.oid, p.proname::text AS name, regexp_replace(p.prosrc, '--[^\n]*', '', 'g') AS source, p.provolatile AS volatility, p.prosecdef AS definer, p.proconfig AS settings,
+SELECT p.oid, p.proname::text AS name, regexp_replace(p.prosrc, '--[^\n]*', '', 'g') AS source, p.provolatile AS volatility, p.prosecdef AS definer,
+  -- A procedure sets its search_path in its body, which tests/lint/postgres.py checks.
+  CASE p.prokind WHEN 'p' THEN ARRAY['search_path=pg_catalog, pg_temp'] ELSE p.proconfig END AS settings,
   l.lanname AS language, left(p.proname, 1) = '_' AS private, p.prorettype = 'trigger'::regtype AS trigger
 FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang
 WHERE p.pronamespace = 'alkstore'::regnamespace;
@@ -39,9 +41,9 @@ SELECT is(
     WHERE t.typnamespace = 'alkstore'::regnamespace AND c.relkind = 'c' AND obj_description(t.oid, 'pg_type') IS NULL
     ORDER BY 1),
   '{}', '[lint] every public function, view and type has a comment');
-SELECT is(
-  obj_description('alkstore'::regnamespace), 'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.',
-  '[lint] the schema has a comment');
+SELECT matches(
+  obj_description('alkstore'::regnamespace), 'enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired',
+  '[lint] the schema''s comment names the core calls');
 
 -- i < s < v happens to be the order of their letters. A name of PostgreSQL's may stand for several functions: the least
 -- volatile is meant.

@@ -1,0 +1,46 @@
+-- sweep_all sweeps every queue and outbox. run_jobs.sql explains how a procedure sets its search_path.
+--
+-- Changes and locks: those of sweep_expired, with a COMMIT after each call.
+
+CREATE OR REPLACE PROCEDURE alkstore.sweep_all()
+LANGUAGE plpgsql
+AS $$
+DECLARE
+  names pg_catalog.text[];
+  name pg_catalog.text;
+  more boolean;
+BEGIN
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = 'alkstore.sweep_all'::regproc) THEN  -- see upgrades/0.23.0.sql
+    RAISE EXCEPTION 'sweep_all is disabled, because Python packages before 0.23.0 would refuse this schema'
+      USING ERRCODE = 'object_not_in_prerequisite_state',
+            HINT = format('If none is in use, run as the owner: ALTER PROCEDURE %s SECURITY INVOKER;', 'alkstore.sweep_all'::regproc);
+  END IF;
+  COMMIT;  -- fails inside a transaction block, even if there is nothing to sweep
+  SET LOCAL search_path = pg_catalog, pg_temp;
+  -- The queues are listed only once, because the listing reads all jobs.
+  names := ARRAY(
+    WITH known (queue) AS (
+      SELECT queue FROM alkstore.queue_totals
+      UNION SELECT queue FROM alkstore.queue_settings
+      UNION SELECT queue FROM alkstore.limits
+      UNION SELECT subject FROM alkstore.doctor WHERE finding = 'unpruned history')
+    SELECT DISTINCT split_part(queue, '/tenant=', 1) FROM known);
+  -- Unfinished queues take turns, so that one backlog does not hold up the other queues.
+  WHILE names <> '{}' LOOP
+    name := names[1];
+    more := CASE
+      WHEN name ~ '^__alkstore_outbox_.' THEN (SELECT 1000 IN (expired, pruned) FROM alkstore.outbox_sweep_expired(substr(name, 19), 1000))
+      WHEN name !~ '^(__alkstore_|$)' THEN (SELECT 1000 IN (expired, pruned) FROM alkstore.sweep_expired(name, 1000))
+      ELSE false END;
+    COMMIT;
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    names := CASE WHEN more THEN names[2:] || name ELSE names[2:] END;
+  END LOOP;
+END $$;
+COMMENT ON PROCEDURE alkstore.sweep_all() IS
+'Repeats `sweep_expired` on every queue and outbox, with their tenants, until nothing is left to sweep. The caller needs
+`grant_worker` and `grant_viewer`. The procedure commits, so send the CALL by itself, outside a transaction block.
+
+Example:
+  CALL alkstore.sweep_all();';
