@@ -2980,6 +2980,16 @@ BEGIN
   WHERE j.id = job_id;
 END $$;
 
+CREATE FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) RETURNS boolean
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+BEGIN
+  IF is_found AND locked_row <> old_row AND locked_row IS DISTINCT FROM new_row THEN
+    RAISE serialization_failure USING MESSAGE = 'the row has changed since this statement read it', HINT = 'Run the statement again.';
+  END IF;
+  RETURN is_found AND locked_row = old_row;
+END $$;
+
 CREATE FUNCTION alkstore._next_planned(name text) RETURNS timestamp with time zone
     LANGUAGE sql
     AS $$
@@ -3659,6 +3669,32 @@ BEGIN
   RAISE EXCEPTION 'invalid_name: % must be text of 1 to 255 bytes', what
     USING ERRCODE = 'AK001',
           HINT = CASE WHEN name IS NULL THEN 'The value is NULL.' ELSE format('The value has %s bytes.', octet_length(name)) END;
+END $$;
+
+CREATE FUNCTION alkstore._refuse_write() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+BEGIN
+  RAISE feature_not_supported USING MESSAGE = format('cannot modify %s; use %s', TG_RELID::regclass, CASE
+    WHEN TG_TABLE_NAME IN ('jobs', 'live_job_details') THEN CASE TG_OP
+      WHEN 'INSERT' THEN 'enqueue' WHEN 'UPDATE' THEN 'reschedule, replace_job or revive' ELSE 'cancel or discard' END
+    WHEN TG_TABLE_NAME IN ('dead_jobs', 'dead_job_details') THEN CASE TG_OP WHEN 'INSERT' THEN 'fail' ELSE 'revive or discard' END
+    WHEN TG_TABLE_NAME IN ('batches', 'child_jobs') THEN CASE TG_OP WHEN 'DELETE' THEN 'cancel or cancel_batch' ELSE 'add_children' END
+    WHEN TG_TABLE_NAME IN ('job_history', 'finished_job_details') THEN 'set_history or purge_history'
+    WHEN TG_TABLE_NAME IN ('queue_stats', 'queue_totals', 'tenant_stats') THEN 'pause, resume, cancel or erase_tenant'
+    WHEN TG_TABLE_NAME IN ('limits', 'limit_usage') THEN 'set_limit'
+    WHEN TG_TABLE_NAME = 'shared_limits' THEN 'set_shared_limit'
+    WHEN TG_TABLE_NAME = 'queue_settings' THEN 'set_history or set_dead_notice'
+    WHEN TG_TABLE_NAME = 'schedules' THEN 'schedule, set_schedule or unschedule'
+    WHEN TG_TABLE_NAME IN ('schedule_details', 'planned_runs') THEN 'set_schedule, extend_calendar or unschedule'
+    WHEN TG_TABLE_NAME = 'schedule_status' THEN 'pause_schedule, resume_schedule or unschedule'
+    WHEN TG_TABLE_NAME = 'locks' THEN 'acquire_lock, renew_lock or release_lock'
+    WHEN TG_TABLE_NAME = 'streams' THEN 'publish or trim_stream'
+    WHEN TG_TABLE_NAME = 'consumers' THEN 'subscribe, save_offset or unsubscribe'
+    WHEN TG_TABLE_NAME IN ('workers', 'activity', 'backlog_history') THEN 'check_in or check_out'
+    WHEN TG_TABLE_NAME IN ('task_activity', 'task_stats') THEN 'check_in_tasks'
+    WHEN TG_TABLE_NAME = 'doctor' THEN 'the remedy of the finding' END);
 END $$;
 
 CREATE FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) RETURNS void
@@ -4712,6 +4748,98 @@ CREATE FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task t
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT queue, task, period_s, started_at, a.done, a.retried, a.failed, a.took_ms, a.waited_ms, a.took, a.waited $$;
 
+CREATE FUNCTION alkstore._write_dead_job() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  locked record;
+  old_queue text;
+  kept_until timestamptz;
+BEGIN
+  old_queue := alkstore._pin_shard(OLD.queue);
+  IF TG_OP <> 'INSERT' THEN
+    SELECT * INTO locked FROM alkstore.dead_jobs d WHERE d.job_id = OLD.job_id FOR UPDATE;
+    IF NOT alkstore._needs_write(FOUND, locked::text, OLD::text, NEW::text) THEN
+      RETURN NULL;
+    ELSIF TG_OP = 'DELETE' THEN
+      PERFORM alkstore.discard(old_queue, OLD.job_id);
+      RETURN OLD;
+    END IF;
+  END IF;
+
+  -- After a revive, such an ID would collide with another job, and such an attempt number with the job's history.
+  IF NEW.job_id IS DISTINCT FROM OLD.job_id THEN
+    PERFORM FROM alkstore._job j WHERE j.id = NEW.job_id;
+    IF FOUND OR TG_OP = 'UPDATE' OR NEW.job_id > coalesce(pg_sequence_last_value('alkstore._job_id_seq'::regclass), 0) THEN
+      RAISE feature_not_supported USING MESSAGE = format('cannot give a dead job the ID %s; use enqueue', NEW.job_id);
+    END IF;
+  END IF;
+  PERFORM FROM alkstore._attempt a WHERE a.job_id = NEW.job_id AND a.attempt > NEW.attempts AND NEW.attempts < OLD.attempts;
+  IF FOUND OR NEW.state <> 'dead' OR NEW.condition <> 'dead' THEN
+    RAISE feature_not_supported USING MESSAGE = 'cannot reset the state or attempts of a dead job; use revive';
+  END IF;
+  PERFORM alkstore._check_name('queue', NEW.queue), alkstore._check_options(
+    alkstore._now(), NULL, NULL, NEW.priority, NULL, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  kept_until := to_timestamp(date_part('epoch', NEW.died_at) + NEW.dead_letter_retention_s);
+  NEW.state := 'dead';
+  NEW.condition := 'dead';
+
+  IF TG_OP = 'INSERT' THEN
+    INSERT INTO alkstore._dead_job (
+      id, prune_at, queue, payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s,
+      dead_letter_retention_s, created_at, run_at, expires_at, worker_id, claimed_at, claim_expires_at, retry_error, last_error,
+      died_at, unique_key, serial_key)
+    VALUES (
+      NEW.job_id, kept_until, NEW.queue, NEW.payload, NEW.priority, NEW.attempts, NEW.released, NEW.max_attempts,
+      NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s, NEW.created_at, NEW.run_at, NEW.expires_at,
+      NEW.worker_id, NEW.claimed_at, NEW.claim_expires_at, NEW.retry_error, NEW.last_error, NEW.died_at, NEW.unique_key, NEW.serial_key);
+    RETURN NEW;
+  END IF;
+  UPDATE alkstore._dead_job d SET
+    prune_at = kept_until, queue = NEW.queue, payload = NEW.payload, priority = NEW.priority, attempts = NEW.attempts,
+    released = NEW.released, max_attempts = NEW.max_attempts, visibility_timeout_s = NEW.visibility_timeout_s,
+    backoff_base_s = NEW.backoff_base_s, dead_letter_retention_s = NEW.dead_letter_retention_s, created_at = NEW.created_at,
+    run_at = NEW.run_at, expires_at = NEW.expires_at, worker_id = NEW.worker_id, claimed_at = NEW.claimed_at,
+    claim_expires_at = NEW.claim_expires_at, retry_error = NEW.retry_error, last_error = NEW.last_error, died_at = NEW.died_at,
+    unique_key = NEW.unique_key, serial_key = NEW.serial_key
+  WHERE d.id = OLD.job_id;
+  IF NEW.queue <> old_queue THEN
+    UPDATE alkstore._status s SET queue = NEW.queue WHERE s.job_id = OLD.job_id AND s.queue = old_queue;
+    UPDATE alkstore._batch b SET queue = NEW.queue WHERE b.job_id = OLD.job_id;
+    UPDATE alkstore._child c SET queue = NEW.queue WHERE c.job_id = OLD.job_id;
+  END IF;
+  RETURN NEW;
+END $$;
+
+CREATE FUNCTION alkstore._write_limit() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  locked record;
+BEGIN
+  PERFORM pg_advisory_xact_lock(alkstore._limit_key(OLD.queue)), pg_advisory_xact_lock(alkstore._limit_key(NEW.queue));
+  IF TG_OP <> 'DELETE' THEN
+    -- Adding or removing a rate also adds or removes its period.
+    NEW.per_s := CASE WHEN NEW.rate IS NULL THEN nullif(NEW.per_s, OLD.per_s) ELSE coalesce(NEW.per_s, 1) END;
+  END IF;
+  IF TG_OP <> 'INSERT' THEN
+    SELECT * INTO locked FROM alkstore.limits l WHERE l.queue = OLD.queue;
+    IF NOT alkstore._needs_write(FOUND, locked::text, OLD::text, NEW::text) THEN
+      RETURN NULL;
+    END IF;
+    PERFORM alkstore.set_limit(OLD.queue) WHERE NEW.queue IS DISTINCT FROM OLD.queue;
+  END IF;
+  IF TG_OP = 'DELETE' THEN
+    RETURN OLD;
+  ELSIF NEW.queue IS DISTINCT FROM OLD.queue AND EXISTS (SELECT FROM alkstore.limits l WHERE l.queue = NEW.queue) THEN
+    RAISE unique_violation USING MESSAGE = format('queue %L already has a limit; use set_limit', NEW.queue);
+  END IF;
+  PERFORM alkstore.set_limit(NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+  RETURN NEW;
+END $$;
+
 CREATE FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) RETURNS text
     LANGUAGE plpgsql
     AS $$
@@ -4726,6 +4854,67 @@ BEGIN
     PERFORM alkstore._prune_receipts(moment);
   END IF;
   RETURN instance;
+END $$;
+
+CREATE FUNCTION alkstore._write_schedule() RETURNS trigger
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    AS $$
+DECLARE
+  locked record;
+  is_calendar boolean := NOT starts_with(OLD.spec, '@every');
+  refused text;
+BEGIN
+  SELECT * INTO locked FROM alkstore.schedules s WHERE s.name = OLD.name FOR UPDATE;
+  -- A firing changes these two columns, and is not a conflict.
+  IF TG_OP = 'UPDATE' THEN
+    NEW.next_run_at := CASE WHEN NEW.next_run_at = OLD.next_run_at THEN locked.next_run_at ELSE NEW.next_run_at END;
+    NEW.last_error := CASE WHEN NEW.last_error IS NOT DISTINCT FROM OLD.last_error THEN locked.last_error ELSE NEW.last_error END;
+  END IF;
+  OLD.next_run_at := locked.next_run_at;
+  OLD.last_error := locked.last_error;
+  IF NOT alkstore._needs_write(FOUND, locked::text, OLD::text, NEW::text) THEN
+    RETURN NULL;
+  ELSIF TG_OP = 'DELETE' THEN
+    PERFORM alkstore.unschedule(OLD.name);
+    RETURN OLD;
+  END IF;
+
+  refused := CASE
+    WHEN NEW.spec IS DISTINCT FROM OLD.spec THEN 'spec'
+    WHEN is_calendar AND NEW.next_run_at <> OLD.next_run_at THEN 'next_run_at'
+    WHEN NEW.payload::text <> OLD.payload::text AND (  -- its jobs get another payload
+      EXISTS (SELECT FROM alkstore._schedule_detail d WHERE d.name = OLD.name AND d.job_payload IS NOT NULL)
+      OR EXISTS (SELECT FROM alkstore._planned_run r WHERE r.name = OLD.name AND r.payload IS NOT NULL)) THEN 'payload' END;
+  IF refused IS NOT NULL THEN
+    RAISE feature_not_supported USING MESSAGE = format(
+      'cannot modify the %s of schedule %L; use %s', refused, OLD.name,
+      CASE WHEN EXISTS (SELECT FROM alkstore.schedule_details d WHERE d.name = OLD.name) THEN 'set_schedule' ELSE 'schedule' END);
+  END IF;
+  PERFORM alkstore._check_public_name('name', NEW.name), alkstore._check_name('queue', NEW.queue),
+    alkstore._check_options(alkstore._now(), NULL, NULL, NEW.priority, NEW.expires_s, NEW.max_attempts, NULL, NULL, NULL);
+  IF NEW.unique_key IS NOT NULL THEN
+    PERFORM alkstore._check_name('unique_key', NEW.unique_key);
+  END IF;
+  IF NEW.serial_key IS NOT NULL THEN
+    PERFORM alkstore._check_serial(NEW.serial_key, NULL, NULL, NEW.expires_s);
+  END IF;
+
+  UPDATE alkstore._schedule s SET
+    name = NEW.name, queue = NEW.queue, payload = NEW.payload, priority = NEW.priority, max_attempts = NEW.max_attempts,
+    expires_s = NEW.expires_s, next_run_at = NEW.next_run_at, last_error = NEW.last_error, created_at = NEW.created_at,
+    unique_key = NEW.unique_key, serial_key = NEW.serial_key
+  WHERE s.name = OLD.name;
+  IF NEW.name <> OLD.name THEN
+    -- Before 0.23.0, deleting a schedule from the view left these rows behind.
+    DELETE FROM alkstore._schedule_detail d WHERE d.name = NEW.name;
+    DELETE FROM alkstore._planned_run r WHERE r.name = NEW.name;
+    DELETE FROM alkstore._schedule_state t WHERE t.name = NEW.name;
+    UPDATE alkstore._schedule_detail d SET name = NEW.name WHERE d.name = OLD.name;
+    UPDATE alkstore._planned_run r SET name = NEW.name WHERE r.name = OLD.name;
+    UPDATE alkstore._schedule_state t SET name = NEW.name WHERE t.name = OLD.name;
+  END IF;
+  RETURN NEW;
 END $$;
 
 CREATE FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) RETURNS boolean
@@ -7868,8 +8057,8 @@ DECLARE
   timeout interval;
   handler_call pg_catalog.text;
   -- In a round, each queue in `turns` gets one claim. Those that had a job make up the next round.
-  turns pg_catalog.text[] := '{}';
-  next_turns pg_catalog.text[] := '{}';
+  turns pg_catalog.text[] := '{}'::pg_catalog.text[];
+  next_turns pg_catalog.text[] := turns;
   turn int := 1;
   listed_at pg_catalog.timestamptz;
   claimed_since_listing boolean;
@@ -9248,7 +9437,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_locks"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_receipt","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_needs_write","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -11787,6 +11976,56 @@ ALTER TABLE alkstore._event ENABLE ALWAYS TRIGGER _place_batch;
 
 CREATE CONSTRAINT TRIGGER _prune_locks AFTER INSERT OR UPDATE ON alkstore._lock DEFERRABLE INITIALLY DEFERRED FOR EACH ROW WHEN ((current_setting('alkstore._prune_locks'::text, true) = 'on'::text)) EXECUTE FUNCTION alkstore._prune_locks();
 
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.activity FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.batches FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.child_jobs FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.dead_job_details FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.doctor FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.finished_job_details FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT ON alkstore.job_history FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.jobs FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.limit_usage FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.live_job_details FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.planned_runs FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.queue_stats FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.queue_totals FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.schedule_details FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.schedule_status FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT ON alkstore.schedules FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.shared_limits FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.streams FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.task_activity FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.task_stats FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.tenant_stats FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _refuse_write INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.workers FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+
+CREATE TRIGGER _write_dead_job INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.dead_jobs FOR EACH ROW EXECUTE FUNCTION alkstore._write_dead_job();
+
+CREATE TRIGGER _write_limit INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.limits FOR EACH ROW EXECUTE FUNCTION alkstore._write_limit();
+
+CREATE TRIGGER _write_schedule INSTEAD OF DELETE OR UPDATE ON alkstore.schedules FOR EACH ROW EXECUTE FUNCTION alkstore._write_schedule();
+
 REVOKE ALL ON TYPE alkstore.child_result FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.claim_result FROM PUBLIC;
@@ -12011,6 +12250,8 @@ REVOKE ALL ON FUNCTION alkstore._merge_task_activity(moment timestamp with time 
 
 REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notice_form() FROM PUBLIC;
@@ -12080,6 +12321,8 @@ REVOKE ALL ON FUNCTION alkstore._record_cancelled(job_ids bigint[], moment times
 REVOKE ALL ON FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._refuse_write() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rejoin(queue text, serial_key text, job_id bigint) FROM PUBLIC;
 
@@ -12169,7 +12412,13 @@ REVOKE ALL ON FUNCTION alkstore._wake_tenant(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._write_dead_job() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._write_limit() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._write_receipt(queue text, instance text, request bigint, replaced bigint, job_ids bigint[], attempts bigint[], longest_s bigint, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._write_schedule() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 

@@ -4383,10 +4383,13 @@ FROM json_each(
   "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
   "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
   "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
-  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_claim_call", "__alkstore_claim_check",
+  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused",
+  "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call", "__alkstore_claim_check",
   "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
   "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
-  "__alkstore_count_deleted_call", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
+  "__alkstore_consumers_delete_refused", "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused",
+  "__alkstore_count_deleted_call", "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
+  "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
   "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_delete_sample_call",
   "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call",
   "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
@@ -4397,29 +4400,38 @@ FROM json_each(
   "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
   "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
   "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
-  "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-  "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call", "__alkstore_mark_batch_call",
-  "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call",
-  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
-  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
-  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
-  "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
-  "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
-  "__alkstore_record_tasks_call", "__alkstore_recover_claims_call", "__alkstore_refuse_payload_call",
-  "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-  "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
-  "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
-  "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
-  "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
+  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
+  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
+  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
+  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
+  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
+  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
+  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
+  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call",
+  "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call",
+  "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
+  "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
+  "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_purge_history_call",
+  "__alkstore_purge_range_call", "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
+  "__alkstore_queue_settings_insert_refused", "__alkstore_queue_settings_update_refused",
+  "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
+  "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
+  "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
+  "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
+  "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
+  "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call",
+  "__alkstore_rewind_call", "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
   "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
   "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-  "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
-  "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call",
-  "__alkstore_set_progress_call", "__alkstore_set_result_call", "__alkstore_set_schedule_call",
-  "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
-  "__alkstore_settle_decline", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-  "__alkstore_settle_retry", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
+  "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
+  "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused", "__alkstore_send_notice_call",
+  "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
+  "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
+  "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
+  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail",
+  "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry",
+  "__alkstore_shared_limits_delete_refused", "__alkstore_shared_limits_insert_refused",
+  "__alkstore_shared_limits_update_refused", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
   "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
   "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call",
   "__alkstore_take_over_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
@@ -4856,5 +4868,160 @@ FROM (
       917505, 45, 917631) || ']*' AS needs_escapes
   FROM shown f, __alkstore_clock c)
 ORDER BY finding NOT IN ('missing objects', 'wrong clock'), instr('critical warning notice', severity), finding, subject;
+
+CREATE TRIGGER __alkstore_jobs_insert_refused INSTEAD OF INSERT ON alkstore_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_enqueue');
+END;
+
+CREATE TRIGGER __alkstore_jobs_update_refused INSTEAD OF UPDATE ON alkstore_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_replace_job or alkstore_revive');
+END;
+
+CREATE TRIGGER __alkstore_jobs_delete_refused INSTEAD OF DELETE ON alkstore_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_cancel or alkstore_discard');
+END;
+
+CREATE TRIGGER __alkstore_live_job_details_update_refused INSTEAD OF UPDATE ON alkstore_live_job_details
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule or alkstore_replace_job');
+END;
+
+CREATE TRIGGER __alkstore_live_job_details_delete_refused INSTEAD OF DELETE ON alkstore_live_job_details
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_cancel');
+END;
+
+CREATE TRIGGER __alkstore_dead_jobs_update_refused INSTEAD OF UPDATE ON alkstore_dead_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive');
+END;
+
+CREATE TRIGGER __alkstore_dead_jobs_delete_refused INSTEAD OF DELETE ON alkstore_dead_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_discard');
+END;
+
+CREATE TRIGGER __alkstore_dead_job_details_delete_refused INSTEAD OF DELETE ON alkstore_dead_job_details
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_job_details because it is a view: use alkstore_discard');
+END;
+
+CREATE TRIGGER __alkstore_job_history_delete_refused INSTEAD OF DELETE ON alkstore_job_history
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_job_history because it is a view: use alkstore_purge_history');
+END;
+
+CREATE TRIGGER __alkstore_child_jobs_insert_refused INSTEAD OF INSERT ON alkstore_child_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_child_jobs because it is a view: use alkstore_add_children');
+END;
+
+CREATE TRIGGER __alkstore_child_jobs_delete_refused INSTEAD OF DELETE ON alkstore_child_jobs
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_child_jobs because it is a view: use alkstore_cancel');
+END;
+
+CREATE TRIGGER __alkstore_queue_stats_update_refused INSTEAD OF UPDATE ON alkstore_queue_stats
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_queue_stats because it is a view: use alkstore_pause or alkstore_resume');
+END;
+
+CREATE TRIGGER __alkstore_limits_insert_refused INSTEAD OF INSERT ON alkstore_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_limits because it is a view: use alkstore_set_limit');
+END;
+
+CREATE TRIGGER __alkstore_limits_update_refused INSTEAD OF UPDATE ON alkstore_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_limits because it is a view: use alkstore_set_limit');
+END;
+
+CREATE TRIGGER __alkstore_limits_delete_refused INSTEAD OF DELETE ON alkstore_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_limits because it is a view: use alkstore_set_limit');
+END;
+
+CREATE TRIGGER __alkstore_shared_limits_insert_refused INSTEAD OF INSERT ON alkstore_shared_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_shared_limits because it is a view: use alkstore_set_shared_limit');
+END;
+
+CREATE TRIGGER __alkstore_shared_limits_update_refused INSTEAD OF UPDATE ON alkstore_shared_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_shared_limits because it is a view: use alkstore_set_shared_limit');
+END;
+
+CREATE TRIGGER __alkstore_shared_limits_delete_refused INSTEAD OF DELETE ON alkstore_shared_limits
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_shared_limits because it is a view: use alkstore_set_shared_limit');
+END;
+
+CREATE TRIGGER __alkstore_queue_settings_insert_refused INSTEAD OF INSERT ON alkstore_queue_settings
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_queue_settings because it is a view: use alkstore_set_history or alkstore_set_dead_notice');
+END;
+
+CREATE TRIGGER __alkstore_queue_settings_update_refused INSTEAD OF UPDATE ON alkstore_queue_settings
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_queue_settings because it is a view: use alkstore_set_history or alkstore_set_dead_notice');
+END;
+
+CREATE TRIGGER __alkstore_queue_settings_delete_refused INSTEAD OF DELETE ON alkstore_queue_settings
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_queue_settings because it is a view: use alkstore_set_history or alkstore_set_dead_notice');
+END;
+
+CREATE TRIGGER __alkstore_schedules_insert_refused INSTEAD OF INSERT ON alkstore_schedules
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_schedules because it is a view: use alkstore_schedule');
+END;
+
+CREATE TRIGGER __alkstore_schedules_update_refused INSTEAD OF UPDATE ON alkstore_schedules
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_schedules because it is a view: use alkstore_schedule or alkstore_set_schedule');
+END;
+
+CREATE TRIGGER __alkstore_schedules_delete_refused INSTEAD OF DELETE ON alkstore_schedules
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_schedules because it is a view: use alkstore_unschedule');
+END;
+
+CREATE TRIGGER __alkstore_schedule_status_update_refused INSTEAD OF UPDATE ON alkstore_schedule_status
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_schedule_status because it is a view: use alkstore_pause_schedule or alkstore_resume_schedule');
+END;
+
+CREATE TRIGGER __alkstore_locks_insert_refused INSTEAD OF INSERT ON alkstore_locks
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_locks because it is a view: use alkstore_acquire_lock');
+END;
+
+CREATE TRIGGER __alkstore_locks_update_refused INSTEAD OF UPDATE ON alkstore_locks
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_locks because it is a view: use alkstore_renew_lock');
+END;
+
+CREATE TRIGGER __alkstore_locks_delete_refused INSTEAD OF DELETE ON alkstore_locks
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_locks because it is a view: use alkstore_release_lock');
+END;
+
+CREATE TRIGGER __alkstore_consumers_insert_refused INSTEAD OF INSERT ON alkstore_consumers
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_subscribe');
+END;
+
+CREATE TRIGGER __alkstore_consumers_update_refused INSTEAD OF UPDATE ON alkstore_consumers
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_save_offset');
+END;
+
+CREATE TRIGGER __alkstore_consumers_delete_refused INSTEAD OF DELETE ON alkstore_consumers
+BEGIN
+  SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_unsubscribe');
+END;
 
 CREATE VIEW alkstore_version(version) AS SELECT '0.23.0';

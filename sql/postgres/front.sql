@@ -224,7 +224,7 @@ SELECT pg_get_functiondef(p.oid) || ';'
 FROM pg_catalog.pg_proc p
 WHERE p.pronamespace = 'alkstore'::regnamespace AND (p.proname ~ '^grant_' OR p.proname = ANY ('{
   version, _now, wake_channel, mute, _wake, _wake_key, _notify, _channel, notify, _check_public_name, _refuse_name, _check_payload,
-  _may_notify, _wake_requested, _wake_tenant, sweep_all,
+  _may_notify, _wake_requested, _wake_tenant, sweep_all, _refuse_write,
   _notify_if_always, notify_default, set_notify_default, revoke_all, _grant, _grant_tables, _revoke_defaults, _rights}'))
 ORDER BY p.proname;
 
@@ -274,7 +274,9 @@ AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT %2$s FROM alkstore.%1$I; $$;$view$ E
 CREATE OR REPLACE FUNCTION alkstore_front.%1$I() RETURNS SETOF alkstore_front.%1$I LANGUAGE plproxy
 AS $$ CLUSTER 'alkstore'; RUN ON ALL; SELECT %2$s FROM alkstore.%1$I%6$s; $$;%3$s
 CALL alkstore_front.define_view(%1$L, $$SELECT * FROM alkstore_front.view_%1$s() f%5$s$$);
-COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$,
+COMMENT ON VIEW alkstore.%1$I IS %4$L;$view$ || CASE WHEN v.relname ~ '^_' THEN '' ELSE $view$
+CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT OR UPDATE OR DELETE ON alkstore.%1$I
+FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();$view$ END,
   v.relname,
   (SELECT string_agg(quote_ident(a.attname), ', ' ORDER BY a.attnum) FROM pg_catalog.pg_attribute a WHERE a.attrelid = v.oid),
   format(
