@@ -12491,13 +12491,14 @@ BEGIN
   COMMIT;  -- fails inside a transaction block, even if there is nothing to sweep
   SET LOCAL search_path = pg_catalog, pg_temp;
   -- The queues are listed only once, because the listing reads all jobs.
+  -- Citus cannot plan these views in one statement.
+  names := ARRAY(SELECT t.queue FROM @alkstore@.queue_totals t);
+  FOR name IN SELECT d.subject FROM @alkstore@.doctor d WHERE d.finding = 'unpruned history' LOOP
+    names := names || name;
+  END LOOP;
   names := ARRAY(
-    WITH known (queue) AS (
-      SELECT queue FROM @alkstore@.queue_totals
-      UNION SELECT queue FROM @alkstore@.queue_settings
-      UNION SELECT queue FROM @alkstore@.limits
-      UNION SELECT subject FROM @alkstore@.doctor WHERE finding = 'unpruned history')
-    SELECT DISTINCT split_part(queue, '/tenant=', 1) FROM known);
+    SELECT DISTINCT split_part(known.queue, '/tenant=', 1)
+    FROM (SELECT s.queue FROM @alkstore@.queue_settings s UNION SELECT l.queue FROM @alkstore@.limits l UNION SELECT unnest(names)) known);
   -- Unfinished queues take turns, so that one backlog does not hold up the other queues.
   WHILE names <> '{}' LOOP
     name := names[1];

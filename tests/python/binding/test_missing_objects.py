@@ -69,14 +69,15 @@ class Database:
             self.run("DROP VIEW IF EXISTS alkstore._doctor_sequences CASCADE")
             self.run(f"ALTER TABLE alkstore.{table} ALTER {column} DROP IDENTITY")
         elif kind == "trigger":
-            table = {"_place_batch": "_event", "_prune_locks": "_lock"}[name]
-            self.run(f"DROP TRIGGER {name} ON alkstore.{table}")
+            tables = f"SELECT tgrelid::regclass::text FROM pg_trigger WHERE tgname = '{name}'"
+            for (table,) in self.rows(tables):
+                self.run(f"DROP TRIGGER {name} ON {table}")
         elif kind == "function":
             for (call,) in self.rows(
                 f"SELECT oid::regprocedure::text FROM pg_proc WHERE proname = '{name}'"
                 " AND pronamespace = 'alkstore'::regnamespace"
             ):
-                self.run(f"DROP FUNCTION IF EXISTS {call} CASCADE")
+                self.run(f"DROP ROUTINE IF EXISTS {call} CASCADE")
         else:
             self.run(f"DROP {kind} IF EXISTS alkstore.{name} CASCADE")
 
@@ -333,7 +334,7 @@ def test_installing_into_a_read_only_file_names_the_missing_objects(sqlite_path)
         assert not installation.install(read_only).needs_install
         with closing(Database("sqlite", sqlite_path)) as database:
             database.drop("view", "alkstore_locks")
-        with pytest.raises(alkstore.MissingObjects, match="missing: view alkstore_locks"):
+        with pytest.raises(alkstore.MissingObjects, match=r"missing: .*view alkstore_locks"):
             installation.install(read_only)
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import re
 import sqlite3
+import subprocess
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any
@@ -14,6 +15,7 @@ import pytest
 from alkstore import installer
 from docs.site import sql_reference
 from docs.site.sql_reference import COMMAND, ROOT, Entry
+from tests.python.documents.guides import DOCS
 from tests.python.helpers.manual import blocks
 
 pytestmark = pytest.mark.slow
@@ -103,7 +105,16 @@ def test_every_example_runs(installation: Installation) -> None:
     for entry in entries:
         if entry.example:
             assert entry.name in entry.example
-            connection.execute(entry.example).fetchall()
+            if not entry.signature.startswith("CALL"):
+                connection.execute(entry.example).fetchall()
+
+
+def test_the_examples_of_the_procedures_run_in_psql(pg_url: str) -> None:
+    page = (DOCS / "reference/sql-postgres.md").read_text()
+    run, sweep = re.findall(r"Example:\n\n```sql\n([^`]*CALL [^`]*)```", page)
+    script = f"SELECT alkstore.enqueue('emails', '1'); {run} {sweep} TABLE alkstore.jobs;"
+    psql = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", pg_url]
+    assert subprocess.check_output(psql, input=script, text=True) == "1\n"
 
 
 def test_an_object_without_a_topic_is_reported() -> None:

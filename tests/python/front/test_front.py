@@ -36,7 +36,7 @@ QUEUES = ("b", "a")  # on shard 0, and on shard 1
 FACE = """
     SELECT proname, pg_get_function_arguments(oid), pg_get_function_result(oid), prosecdef,
       obj_description(oid, 'pg_proc')
-    FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace AND proname !~ '^_'
+    FROM pg_proc WHERE pronamespace = 'alkstore'::regnamespace AND proname !~ '^(_|run_jobs$)'
     UNION ALL
     SELECT relname, attnum || ' ' || attname, atttypid::regtype || ' ' || attcollation, NULL,
       obj_description(c.oid, 'pg_class')

@@ -12,7 +12,7 @@ from psycopg import sql
 import alkstore
 from tests.python.helpers.postgres_upgrade import rights
 from tests.python.helpers.roles import KINDS, Roles
-from tests.python.helpers.sample_calls import BEFORE, SAMPLES, VIEWS, expected_rights
+from tests.python.helpers.sample_calls import BEFORE, PROCEDURES, SAMPLES, VIEWS, expected_rights
 
 pytestmark = pytest.mark.slow
 
@@ -27,7 +27,8 @@ def functions(owner: psycopg.Connection) -> dict[str, str]:
             SELECT string_agg('NULL::' || CASE t::text WHEN 'anycompatible' THEN 'text' ELSE t::text END, ', ' ORDER BY o)
             FROM unnest(p.proargtypes::regtype[]) WITH ORDINALITY a (t, o)))
         FROM pg_proc p
-        WHERE p.pronamespace = 'alkstore'::regnamespace AND p.prorettype <> 'trigger'::regtype""")  # noqa: E501
+        WHERE p.prokind = 'f'
+          AND p.pronamespace = 'alkstore'::regnamespace AND p.prorettype <> 'trigger'::regtype""")  # noqa: E501
     return dict(rows.fetchall())
 
 
@@ -56,7 +57,7 @@ def test_each_role_can_call_its_own_functions_and_no_other(roles: Roles) -> None
         assert rights(roles.owner, url) - {"USAGE"} == expected_rights(kind), kind
         with psycopg.connect(url, autocommit=True) as connection:
             allowed = {name for name, call in calls.items() if not refused(connection, call)}
-        assert allowed == expected_rights(kind) - VIEWS.keys(), kind
+        assert allowed == expected_rights(kind) - VIEWS.keys() - PROCEDURES.keys(), kind
 
 
 def test_producer_worker_and_scheduler_roles_can_do_their_work(roles: Roles) -> None:
@@ -302,7 +303,7 @@ def test_calls_cannot_read_another_schema(roles: Roles) -> None:
         rows = roles.owner.execute("""
             SELECT p.proname, array_agg(CASE t::text WHEN 'anycompatible' THEN 'text' ELSE t::text END ORDER BY o)
             FROM pg_proc p, unnest(p.proargtypes::regtype[]) WITH ORDINALITY a (t, o)
-            WHERE p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|revoke_)'
+            WHERE p.prokind = 'f' AND p.pronamespace = 'alkstore'::regnamespace AND p.proname !~ '^(_|grant_|revoke_)'
             GROUP BY p.oid, p.proname""")  # noqa: E501
         for function, types in rows.fetchall():
             call = (
