@@ -39,11 +39,11 @@ CREATE TYPE alkstore.claim_result AS (
 	stopped_by text
 );
 
-COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
+COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_next` or `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
 and `stopped_by` are set.
 
 - `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
-  `alone`, `limit`, `shared_limit`, `locked` or `duplicate`.';
+  `alone`, `limit`, `shared_limit`, `locked`, `duplicate` or, from `claim_next`, `more`.';
 
 CREATE TYPE alkstore.claimed_job AS (
 	job_id bigint,
@@ -76,7 +76,7 @@ COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` a
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
   not include released claims, and it starts at 1 again after a revive.
-- `limited`: true if the queue has a limit. Start such a job immediately, and do not prefetch more of them.';
+- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a rate.';
 
 CREATE TYPE alkstore.fired_schedule AS (
 	name text,
@@ -1420,6 +1420,7 @@ DECLARE
   held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
   shared_row tid;  -- these two are the same for a shared limit (shared_limit.sql)
   shared_held bigint[];
+  room bigint;  -- the capacity for limited jobs
   reason text;  -- why the claim returns fewer than n jobs
   keep_s bigint;
   recorded bigint[];
@@ -1441,13 +1442,14 @@ BEGIN
   IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
     SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
     IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
+      room := CASE WHEN wanted > capacity AND alkstore._may_prefetch_slots(queue) THEN wanted ELSE capacity END;
       SELECT l.ctid INTO shared_row FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_claim.queue);
       IF FOUND THEN
         SELECT * INTO wanted, limit_row, shared_row, moment, held, shared_held, reason
-        FROM alkstore._admit_shared(_claim.queue, capacity, wanted, limit_row, shared_row);
+        FROM alkstore._admit_shared(_claim.queue, room, wanted, limit_row, shared_row);
       ELSE
         SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-        FROM alkstore._admit(_claim.queue, capacity, wanted, limit_row) a;
+        FROM alkstore._admit(_claim.queue, room, wanted, limit_row) a;
       END IF;
       IF wanted <= 0 THEN
         IF capacity IS NOT NULL AND reason IS NOT NULL THEN
@@ -1563,6 +1565,339 @@ BEGIN
   END IF;
   IF capacity IS NOT NULL AND reason IS NOT NULL THEN
     RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], capacity bigint, idle boolean, may_wait boolean, shared_row tid, shared_held bigint[]) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  -- With a mark, each queue's scan has its own start (walk.sql).
+  together text[] := CASE WHEN current_setting('alkstore._claim_mark', true) <> '' THEN '{}' ELSE names END;
+  allowed bigint[] := shares;
+  limit_rows tid[];
+  helds text[];  -- as text, because the arrays differ in length
+  t record;
+  free record;
+  done int := 0;
+  pages bigint;
+  picked bigint[] := '{}'::bigint[];
+  taken int;
+  epoch_s float8;
+  job alkstore.claim_result;
+BEGIN
+  -- Unlike _claim, this reads the clock only once, so that the rates are charged to the second of claimed_at. The caller's reads
+  -- have already waited for any upgrade.
+  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
+    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = base || '/tenant=';
+    IF FOUND THEN
+      FOR i IN 1..cardinality(together) LOOP  -- before the snapshot in which their limits are read
+        CONTINUE WHEN pg_try_advisory_xact_lock(alkstore._limit_key(together[i]));
+        together := together[:i - 1];
+        EXIT;
+      END LOOP;
+    END IF;
+    FOR t IN
+      SELECT u.name, l.* FROM (SELECT unnest(together)) u (name) LEFT JOIN LATERAL (
+        SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held FROM alkstore._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
+    LOOP
+      EXIT WHEN CASE WHEN t.name = base THEN coalesce(t.concurrency, t.rate) IS NOT NULL
+        ELSE (t.concurrency, t.rate, t.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s) OR may_wait AND t.rate > 0 END;
+      done := done + 1;
+      CONTINUE WHEN coalesce(t.concurrency, t.rate) IS NULL;
+      limit_rows[done] := t.place;
+      -- While a short list leaves enough room, it does not matter which of its claims have ended.
+      IF t.rate IS NULL AND cardinality(t.held) <= least(t.concurrency - shares[done], 8) THEN
+        helds[done] := t.held::text;
+      ELSE
+        free := alkstore._allowance(t.whole, shares[done], moment);
+        allowed[done] := greatest(free.jobs, 0);
+        helds[done] := free.held::text;
+      END IF;
+    END LOOP;
+    together := together[:done];
+    done := 0;
+  END IF;
+
+  pages := alkstore._pages_read();
+  FOR t IN
+    SELECT ARRAY(
+      SELECT CASE
+        WHEN j.lapsed OR j.claim_expires_at IS NOT NULL OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated
+          OR may_wait AND j.max_attempts = 1 THEN -j.id
+        ELSE j.id END
+      FROM alkstore._job j
+      WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      ORDER BY -j.priority, j.run_at, j.id
+      LIMIT CASE WHEN EXISTS (SELECT 1 FROM alkstore._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0) THEN 0 ELSE u.n END
+      FOR NO KEY UPDATE SKIP LOCKED) AS ids
+    FROM (SELECT unnest(together), unnest(allowed[:cardinality(together)])) u (name, n)
+  LOOP
+    EXIT WHEN t.ids = '{}' OR 0 > ANY (t.ids);
+    done := done + 1;
+    picked := picked || t.ids;
+    CONTINUE WHEN limit_rows[done] IS NULL;
+    IF of_prefix.rate IS NULL THEN
+      helds[done] := (helds[done]::bigint[] || t.ids)::text;
+    ELSE
+      PERFORM alkstore._record_admitted(names[done], moment, helds[done]::bigint[], t.ids, limit_rows[done]);
+    END IF;
+  END LOOP;
+
+  taken := cardinality(picked);
+  IF taken > 0 THEN
+    pages := alkstore._pages_read() - pages;
+    IF pages > 25 * cardinality(together) + 3 * taken THEN  -- a long scan
+      FOR t IN SELECT j.queue, array_agg(j.id ORDER BY -j.priority, j.run_at, j.id) AS ids FROM alkstore._job j WHERE j.id = ANY (picked) GROUP BY 1 LOOP
+        PERFORM alkstore._shorten_walk(t.queue, moment, t.ids, '{}', pages, 0);
+      END LOOP;
+    END IF;
+    epoch_s := date_part('epoch', moment);
+    IF shared_row IS NOT NULL THEN
+      PERFORM alkstore._record_admitted(alkstore._shared_name(base), moment, shared_held, picked, shared_row);
+    END IF;
+    IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
+      UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[] WHERE l.ctid = ANY (limit_rows[:done]);
+    END IF;
+    RETURN QUERY
+    WITH claimed AS (
+      UPDATE alkstore._job j SET
+        worker_id = _claim_shares.worker_id,
+        claimed_at = moment,
+        attempts = j.attempts + 1,
+        claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
+        ready = false,
+        slot = CASE WHEN shared_held IS NOT NULL OR of_prefix.concurrency > 0 AND j.queue <> base THEN true END,
+        due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1)
+      WHERE j.id = ANY (picked)
+      RETURNING
+        j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
+        j.run_at, j.expires_at, j.created_at, false AS alone, j.serial_key, j.attempts - j.released AS counted_attempt,
+        shared_row IS NOT NULL OR of_prefix.per_s IS NOT NULL AND j.queue <> base AS limited, NULL::text AS stopped_by)
+    SELECT * FROM claimed c ORDER BY array_position(picked, c.id);
+    IF allowed <> shares THEN
+      RETURN NEXT alkstore._stop_row(base, 'limit');
+    END IF;
+  END IF;
+
+  FOR i IN done + 1..cardinality(names) LOOP
+    FOR job IN
+      SELECT * FROM alkstore._claim(names[i], worker_id, shares[i], greatest(capacity - taken, 0), idle AND taken = 0, NULL, NULL) c
+      ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id
+    LOOP
+      RETURN NEXT job;
+      IF job.alone OR job.stopped_by IN ('capacity', 'alone', 'shared_limit') THEN
+        RETURN;
+      END IF;
+      taken := taken + num_nonnulls(job.job_id);
+    END LOOP;
+    IF NOT FOUND THEN  -- expired jobs would keep the queue in the ring until a sweep
+      PERFORM alkstore._put_aside(names[i], moment, NULL);
+    END IF;
+  END LOOP;
+END $$;
+
+CREATE FUNCTION alkstore._claim_turns(base text, worker_id text, n bigint, capacity bigint, idle boolean, may_block boolean, instance text, request bigint) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  receipt record;
+  is_shared boolean;
+  shared alkstore._queue_limit%ROWTYPE;
+  shared_row tid;
+  shared_held bigint[];
+  free record;
+  own_lane int := 0;
+  turn record;  -- a row of _turn
+  must_save boolean;
+  scan record;
+  has_scanned boolean;
+  ring record;
+  budget bigint := 200::bigint;
+  turn_size bigint;
+  names text[];  -- the next open queues
+  is_final boolean := false;  -- `names` has all the queues that this call may still use
+  uses_recent boolean := false;  -- `names` comes from turn.recent, so the claims do not move the position
+  spent text[] := ARRAY[base || '/tenant=__alkstore_notices'];  -- queues that get no further turn in this call
+  visits int := 0;
+  wanted bigint;
+  most bigint;
+  k int;
+  shares bigint[];
+  last int;
+  job alkstore.claim_result;
+  delivered text[];  -- the queue of each job of this pass
+  taken int := 0;
+  ids bigint[];
+  attempts bigint[];
+  last_deadline timestamptz;
+  reason text;
+BEGIN
+  IF instance IS NOT NULL OR request IS NOT NULL THEN
+    receipt := alkstore._latest_receipt(base, alkstore._check_request(instance, request), moment);
+    IF receipt.request >= request THEN
+      RETURN NEXT alkstore._stop_row(base, 'duplicate');
+      RETURN;
+    END IF;
+  END IF;
+  SELECT EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base) INTO is_shared
+  WHERE NOT EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = base);
+  IF NOT FOUND THEN
+    RETURN;
+  ELSIF is_shared AND NOT alkstore._take_turn(base, may_block) THEN  -- before the lane, so that all workers use the same one
+    RETURN NEXT alkstore._stop_row(base, 'locked');
+    RETURN;
+  END IF;
+  WHILE NOT pg_try_advisory_xact_lock(alkstore._lane_key(base, own_lane)) LOOP
+    own_lane := own_lane + 1;
+  END LOOP;
+  turn := coalesce(
+    (SELECT t FROM alkstore._turn t WHERE t.queue = base AND t.lane = own_lane ORDER BY t.revision DESC LIMIT 1),
+    ROW(base, own_lane, 0, base, NULL, NULL, '{}', NULL, NULL)::alkstore._turn);
+  has_scanned := turn.scanned IS NOT NULL OR turn.scanned_at IS DISTINCT FROM moment;
+  IF has_scanned THEN
+    scan := alkstore._promote_tenants(base, turn.scanned, 1000, moment);
+    must_save := scan.seen > 50 OR coalesce(turn.scanned, scan.rest) IS NOT NULL;  -- a short scan costs less than a write
+    turn.scanned := scan.rest;
+    turn.scanned_at := moment;
+  END IF;
+
+  -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. One of these could use up a shared limit.
+  turn_size := CASE WHEN n - capacity >= 32 AND NOT is_shared THEN (n - capacity) / 8 ELSE 1 END;
+  LOOP
+    wanted := n - taken;
+    IF is_shared THEN
+      SELECT l AS whole, l.ctid AS place INTO free FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+      shared := free.whole;
+      shared_row := free.place;
+      free := alkstore._allowance(shared, CASE WHEN shared.rate IS NOT NULL THEN capacity - taken END, alkstore._now());
+      shared_held := free.held;
+      wanted := least(wanted, free.jobs);
+      IF wanted <= 0 THEN
+        reason := CASE WHEN taken >= capacity AND shared.rate IS NOT NULL THEN 'capacity' ELSE 'shared_limit' END;
+        EXIT;
+      END IF;
+    END IF;
+    most := least((wanted - 1) / turn_size + 1, 500);
+    wanted := least(wanted, 500 * turn_size);
+
+    IF NOT is_final THEN
+      uses_recent := turn.goal IS NULL AND turn.searched_at IS NOT DISTINCT FROM moment;
+      IF NOT uses_recent THEN
+        ring := alkstore._next_turns(base, turn.served, most, spent, moment, budget);
+        names := ring.names;
+        budget := ring.budget;
+        is_final := ring.is_whole IS TRUE;
+        reason := coalesce(reason, CASE WHEN ring.is_held THEN 'limit' END);
+        IF budget <= 0 THEN
+          IF turn.goal IS NULL THEN
+            turn.goal := turn.served;
+            turn.searched_at := moment;
+          END IF;
+          turn := alkstore._move_turn(turn, ring.last);
+          turn.recent := ARRAY(SELECT u.name FROM unnest(names) u (name) WHERE u.name <> ALL (turn.recent)) || turn.recent;
+          uses_recent := true;
+          must_save := true;
+        END IF;
+      END IF;
+      IF uses_recent THEN
+        names := (alkstore._open_queues(base, spent, moment, turn.recent)).names;
+        is_final := true;
+        reason := coalesce(reason, 'limit');
+      END IF;
+    END IF;
+    IF names = '{}' THEN
+      -- A job can become due within a second, as by end_claims. With few tenants, an empty result is exact.
+      EXIT WHEN taken > 0 OR has_scanned OR uses_recent OR (alkstore._promote_tenants(base, NULL, 50, moment)).promoted = 0;
+      has_scanned := true;
+      is_final := false;
+      CONTINUE;
+    END IF;
+
+    -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
+    k := least(cardinality(names), most)::int;
+    shares := array_fill(wanted / k + 1, ARRAY[(wanted % k)::int]) || array_fill(wanted / k, ARRAY[k - (wanted % k)::int]);
+    last := CASE WHEN k = most THEN k ELSE ((wanted - 1) % k)::int + 1 END;
+    delivered := '{}';
+    FOR job IN
+      SELECT * FROM alkstore._claim_shares(
+        base, worker_id, names[:k], shares, capacity - taken, idle AND taken = 0, taken + wanted > capacity, shared_row, shared_held)
+    LOOP
+      IF job.job_id IS NULL THEN
+        reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
+        CONTINUE;
+      END IF;
+      RETURN NEXT job;
+      ids := ids || job.job_id;
+      attempts := attempts || job.attempt;
+      delivered := delivered || job.queue;
+      last_deadline := greatest(last_deadline, job.claim_expires_at);
+    END LOOP;
+    taken := taken + cardinality(delivered);
+    IF job.alone OR reason IN ('capacity', 'alone', 'shared_limit') THEN  -- the queues that got no job keep their turns
+      last := array_position(names, delivered[cardinality(delivered)]);
+      n := CASE WHEN job.alone THEN taken ELSE n END;
+      EXIT WHEN last IS NULL;
+    END IF;
+    IF uses_recent OR turn.goal IS NOT NULL THEN
+      FOR i IN 1..k LOOP
+        turn.recent := CASE WHEN i <= last THEN array_remove(turn.recent, names[i]) ELSE turn.recent END;
+        IF names[i] = ANY (delivered) AND names[i] <> ALL (turn.recent) THEN
+          turn.recent := turn.recent || names[i];
+        END IF;
+      END LOOP;
+      must_save := true;
+    END IF;
+    IF NOT uses_recent THEN
+      turn := alkstore._move_turn(turn, names[last]);
+    END IF;
+    EXIT WHEN taken = n OR reason IN ('capacity', 'alone', 'shared_limit');
+
+    visits := visits + k;
+    IF visits >= 500 THEN  -- each queue can take an advisory lock, and more could fill the server's lock table
+      reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
+      must_save := true;
+      EXIT;
+    END IF;
+    FOR i IN 1..k LOOP
+      IF cardinality(array_positions(delivered, names[i])) < shares[i] THEN
+        spent := spent || names[i];
+        -- An empty claim costs more than passing a queue, and passing a queue that had a job is free.
+        budget := budget + CASE WHEN names[i] = ANY (delivered) THEN 1 ELSE -2 END;
+        names[i] := NULL;
+      END IF;
+    END LOOP;
+    names := array_remove(names[last + 1:] || names[:last], NULL);
+  END LOOP;
+
+  IF taken < n THEN
+    IF coalesce(reason, 'limit') IN ('limit', 'locked') AND (turn.scanned IS NOT NULL OR uses_recent AND turn.goal IS NOT NULL) THEN
+      reason := 'more';
+    END IF;
+    IF reason IS NOT NULL THEN
+      RETURN NEXT alkstore._stop_row(base, reason);
+    END IF;
+  END IF;
+  IF taken > 0 OR must_save THEN
+    IF cardinality(turn.recent) > 64 THEN
+      turn.recent := '{}';
+      turn.goal := NULL;
+      turn.searched_at := NULL;
+    END IF;
+    UPDATE alkstore._turn t SET
+      revision = t.revision + 1, served = turn.served, goal = turn.goal, searched_at = turn.searched_at, recent = turn.recent,
+      scanned = turn.scanned, scanned_at = turn.scanned_at
+    WHERE t.queue = base AND t.lane = own_lane AND t.revision = turn.revision;
+    IF NOT FOUND THEN
+      INSERT INTO alkstore._turn SELECT turn.* ON CONFLICT DO NOTHING;
+    END IF;
+  END IF;
+  IF instance IS NOT NULL AND taken > 0 THEN
+    instance := alkstore._write_receipt(
+      base, instance, request, receipt.replaced, ids, attempts, date_part('epoch', last_deadline - moment)::bigint, moment);
   END IF;
 END $$;
 
@@ -2150,6 +2485,9 @@ BEGIN
   deleted := 0::bigint;
   DELETE FROM alkstore._receipt r WHERE r.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._receipt l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
+  -- With the lane's lock, no claim_next waits for the row.
+  DELETE FROM alkstore._turn t WHERE CASE WHEN t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned])
+    THEN pg_try_advisory_xact_lock(alkstore._lane_key(t.queue, t.lane)) END;
   DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
   PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);
@@ -2182,7 +2520,8 @@ BEGIN
       SELECT r.queue FROM alkstore._receipt r UNION ALL SELECT a.queue FROM alkstore._activity a
       UNION ALL SELECT s.queue FROM alkstore._deletion_scan s UNION ALL SELECT l.queue FROM alkstore._queue_limit l
       UNION ALL SELECT s.queue FROM alkstore._queue_setting s UNION ALL SELECT s.notice_queue FROM alkstore._queue_setting s
-      UNION ALL SELECT p.queue FROM alkstore._paused_queue p) t
+      UNION ALL SELECT p.queue FROM alkstore._paused_queue p
+      UNION ALL SELECT unnest(u.recent || ARRAY[u.served, u.goal, u.scanned]) FROM alkstore._turn u) t
     WHERE alkstore._is_of_tenant(t.queue, suffix));
 END $$;
 
@@ -2644,6 +2983,10 @@ BEGIN
     WHERE l.stays);
 END $$;
 
+CREATE FUNCTION alkstore._lane_key(queue text, lane integer) RETURNS bigint
+    LANGUAGE sql STABLE
+    AS $$ SELECT hashtextextended(queue, 'alkstore._turn'::regclass::oid::bigint + (lane::bigint << 32)) $$;
+
 CREATE FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) RETURNS record
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2909,6 +3252,19 @@ CREATE FUNCTION alkstore._may_notify() RETURNS boolean
     AND pg_notification_queue_usage() < 0.9
 $$;
 
+CREATE FUNCTION alkstore._may_prefetch_slots(queue text) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  IF current_setting('alkstore._prefetch_slots', true) IS DISTINCT FROM 'on' THEN
+    RETURN false;
+  END IF;
+  RETURN (SELECT l.rate FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_may_prefetch_slots.queue)) IS NULL AND coalesce(
+    (SELECT l.rate IS NULL FROM alkstore._queue_limit l WHERE l.queue = _may_prefetch_slots.queue AND NOT l.inherited),
+    (SELECT l.rate IS NULL FROM alkstore._queue_limit l WHERE l.queue = alkstore._base_queue(_may_prefetch_slots.queue) || '/tenant='),
+    true);
+END $$;
+
 CREATE FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -2980,6 +3336,30 @@ BEGIN
   WHERE j.id = job_id;
 END $$;
 
+CREATE TABLE alkstore._turn (
+    queue text NOT NULL COLLATE pg_catalog."C",
+    lane integer NOT NULL,
+    revision bigint NOT NULL,
+    served text NOT NULL COLLATE pg_catalog."C",
+    goal text COLLATE pg_catalog."C",
+    searched_at timestamp with time zone,
+    recent text[] NOT NULL COLLATE pg_catalog."C",
+    scanned text COLLATE pg_catalog."C",
+    scanned_at timestamp with time zone
+);
+
+CREATE FUNCTION alkstore._move_turn(INOUT turn alkstore._turn, name text) RETURNS alkstore._turn
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+BEGIN
+  IF turn.goal IS NOT NULL THEN
+    IF (CASE WHEN name < turn.served THEN turn.goal >= name AND turn.goal < turn.served ELSE turn.goal >= name OR turn.goal < turn.served END) THEN
+      turn.goal := NULL;
+    END IF;
+  END IF;
+  turn.served := name;
+END $$;
+
 CREATE FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) RETURNS boolean
     LANGUAGE plpgsql IMMUTABLE
     AS $$
@@ -2995,6 +3375,63 @@ CREATE FUNCTION alkstore._next_planned(name text) RETURNS timestamp with time zo
     AS $$
   SELECT coalesce(min(r.run_at), timestamptz '9999-01-01 00:00:00+00') FROM alkstore._planned_run r WHERE r.name = _next_planned.name
 $$;
+
+CREATE FUNCTION alkstore._next_turns(base text, served text, n bigint, spent text[], moment timestamp with time zone, INOUT budget bigint, OUT names text[], OUT last text, OUT is_whole boolean, OUT is_held boolean) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  lowest text := base || '/tenant=';
+  bound text;
+  has_wrapped boolean := false;
+  size bigint := n;
+  pages bigint;
+  page text[];
+  checked record;
+BEGIN
+  names := '{}';
+  last := served;
+  LOOP
+    IF last = base THEN
+      has_wrapped := true;
+      bound := base || '/tenant>';
+      lowest := greatest(lowest COLLATE "C", served);
+    ELSE
+      bound := last;
+    END IF;
+    pages := alkstore._pages_read();
+    page := ARRAY(
+      WITH RECURSIVE ring (name) AS (
+        SELECT bound COLLATE "C"
+        UNION ALL
+        SELECT (SELECT j.queue FROM alkstore._job j WHERE j.ready AND j.queue >= lowest AND j.queue < r.name ORDER BY j.queue DESC LIMIT 1)
+        FROM ring r WHERE r.name IS NOT NULL)
+      SELECT r.name FROM ring r WHERE r.name IS NOT NULL LIMIT size OFFSET 1);
+    IF cardinality(page) = size THEN
+      last := page[size];
+    ELSE
+      is_whole := has_wrapped;
+      last := CASE WHEN is_whole THEN served ELSE base END;
+      IF last = base AND alkstore._has_due_entry(base, moment) THEN
+        page := page || base;
+      END IF;
+    END IF;
+    -- An old snapshot keeps the entries of tenants that have finished. Passing them counts too.
+    budget := budget - greatest(0, (alkstore._pages_read() - pages) / 10 - cardinality(page));
+    IF page <> '{}' THEN
+      checked := alkstore._open_queues(base, spent, moment, page);
+      names := names || checked.names;
+      is_held := is_held OR checked.is_held;
+      budget := budget - cardinality(page) + cardinality(checked.names);
+    END IF;
+    IF cardinality(names) > n THEN
+      names := names[:n];
+      last := names[n];
+      is_whole := false;
+    END IF;
+    EXIT WHEN cardinality(names) = n OR is_whole OR budget <= 0;
+    size := greatest(n - cardinality(names), least(3 * (200 - budget), budget));  -- larger pages while queues are being passed
+  END LOOP;
+END $$;
 
 CREATE FUNCTION alkstore._notice_form() RETURNS text
     LANGUAGE sql STABLE
@@ -3043,6 +3480,47 @@ BEGIN
   INSERT INTO alkstore._batch (job_id, created_at, earlier_attempts, added, queue, parent_id)
   VALUES (_open_batch.job_id, job.created_at, 0, job.added, job.queue, job.parent_id)
   ON CONFLICT DO NOTHING;
+END $$;
+
+CREATE FUNCTION alkstore._open_queues(base text, spent text[], moment timestamp with time zone, INOUT names text[], OUT is_held boolean) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  epoch_s bigint := date_part('epoch', moment)::bigint;
+  l record;
+  closed text[];
+  full_names text[];
+  slots bigint[];
+  ids bigint[];
+BEGIN
+  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN  -- pause.sql explains the size checks
+    FOR l IN
+      SELECT q.queue, q.concurrency, q.held, q.next_tick / q.rate > epoch_s AS is_at_rate FROM alkstore._queue_limit q
+      WHERE q.queue = ANY (names) AND (q.next_tick / q.rate > epoch_s OR cardinality(q.held) >= q.concurrency)
+        AND (NOT q.inherited OR ARRAY[q.concurrency, q.rate, q.per_s] = (
+          SELECT ARRAY[p.concurrency, p.rate, p.per_s] FROM alkstore._queue_limit p WHERE p.queue = base || '/tenant='))
+    LOOP
+      IF l.is_at_rate THEN
+        closed := closed || l.queue;
+      ELSE
+        full_names := full_names || l.queue;
+        slots := slots || l.concurrency;
+        ids := ids || l.held;
+      END IF;
+    END LOOP;
+    IF ids IS NOT NULL THEN
+      closed := closed || ARRAY(
+        SELECT j.queue FROM alkstore._job j WHERE j.id = ANY (ids) AND j.claim_expires_at >= moment
+        GROUP BY j.queue HAVING count(*) >= slots[array_position(full_names, j.queue)]);
+    END IF;
+    is_held := closed <> '{}';
+  END IF;
+  IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
+    closed := closed || ARRAY(SELECT p.queue FROM alkstore._paused_queue p WHERE p.queue = ANY (names));
+  END IF;
+  IF closed <> '{}' OR names && spent THEN
+    names := ARRAY(SELECT u.name FROM unnest(names) u (name) WHERE u.name NOT IN (SELECT unnest(closed || spent)));
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._open_status(queue text, job_id bigint, attempt bigint) RETURNS boolean
@@ -3370,6 +3848,36 @@ BEGIN
     END IF;
   END IF;
   written := alkstore._pages_read() - pages_before;
+END $$;
+
+CREATE FUNCTION alkstore._promote_tenants(base text, after text, size integer, moment timestamp with time zone, OUT rest text, OUT seen bigint, OUT promoted integer) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  bound text := base || '/tenant>';
+  names text[];
+  name text;
+  pages bigint := 0::bigint;
+BEGIN
+  WITH RECURSIVE due (queue, due_at) AS (
+    (SELECT j.queue, j.due_at FROM alkstore._job j
+     WHERE NOT j.ready AND j.queue >= coalesce(after || chr(1), base || '/tenant=') AND j.queue < bound ORDER BY j.queue, j.due_at LIMIT 1)
+    UNION ALL
+    SELECT f.queue, f.due_at FROM due d, LATERAL (
+      SELECT j.queue, j.due_at FROM alkstore._job j WHERE NOT j.ready AND j.queue > d.queue AND j.queue < bound
+      ORDER BY j.queue, j.due_at LIMIT 1) f)
+  SELECT coalesce(array_agg(d.queue) FILTER (WHERE d.due_at <= moment), '{}'), CASE WHEN count(*) = size THEN max(d.queue) END, count(*)
+  INTO names, rest, seen FROM (TABLE due LIMIT size) d;
+  promoted := 0;
+  FOREACH name IN ARRAY array_remove(names, base || '/tenant=__alkstore_notices') LOOP
+    CONTINUE WHEN EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = name);
+    pages := pages + (alkstore._promote(name, moment, -1)).written;  -- with -1, it also removes jobs that have all expired
+    promoted := promoted + 1;
+    IF promoted = 50 OR pages > 20000 THEN
+      rest := name;
+      RETURN;
+    END IF;
+  END LOOP;
 END $$;
 
 CREATE FUNCTION alkstore._prune_backlog_samples(moment timestamp with time zone) RETURNS void
@@ -3977,8 +4485,8 @@ CREATE FUNCTION alkstore._rights(kind text) RETURNS text[]
     ('worker', '{claim, claim_job, run_jobs, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
       claim_with_capacity, claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired,
       sweep_all, child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results,
-      get_child_results, get_history, is_notice, queue_settings, active_tenants, limits, limit_usage, shared_limits,
-      get_job, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
+      get_child_results, get_history, is_notice, queue_settings, claim_next, ack_jobs, active_tenants, limits, limit_usage,
+      shared_limits, get_job, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
       outbox_sweep_expired, acquire_lock, renew_lock, release_lock, subscribe, read_stream, last_offset, save_offset,
       trim_stream, check_in, check_out, check_in_tasks, _jobs_by_notice, _now, _postponed_parents}'::text[]),
     ('scheduler', '{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
@@ -5080,6 +5588,121 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.ack_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1]);';
 
+CREATE FUNCTION alkstore.ack_jobs(queues text[], job_ids bigint[], attempts bigint[], results text[] DEFAULT NULL::text[]) RETURNS SETOF alkstore.settled_job
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  moment timestamptz := alkstore._now();
+  name text;
+  base text;
+  kept_until timestamptz[];  -- NULL without history
+  checked json[];
+  candidates bigint[];  -- job_ids, with NULL where a job is listed again
+  ended int[];  -- positions
+  freed text[];
+  answers text[];
+  rest record;
+  item record;
+BEGIN
+  name := alkstore._pin_shard(name);
+  IF num_nulls(queues, job_ids, attempts) > 0 THEN
+    RAISE EXCEPTION 'invalid_option: queues, job_ids and attempts must not be NULL'
+      USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass empty arrays.';
+  ELSIF cardinality(job_ids) <> ANY (ARRAY[cardinality(queues), cardinality(attempts), cardinality(results)])
+    OR '[1:' || cardinality(job_ids)::text || ']' <> ANY (ARRAY[array_dims(queues), array_dims(job_ids), array_dims(attempts), array_dims(results)])
+  THEN
+    RAISE EXCEPTION 'invalid_option: all arrays must have one dimension, the same length, and start at 1'
+      USING ERRCODE = 'AK003', HINT = format('The length of job_ids is %s.', cardinality(job_ids));
+  END IF;
+  candidates := job_ids;
+  FOR n IN 1..cardinality(job_ids) LOOP
+    IF array_position(job_ids, job_ids[n]) < n THEN
+      candidates[n] := NULL;
+    END IF;
+    IF results IS NOT NULL THEN
+      checked[n] := alkstore._check_value('result', results[n], 1048576);
+    END IF;
+  END LOOP;
+  IF alkstore._has_settings() THEN  -- a statement of its own, because Citus keeps the settings and the jobs on different nodes
+    kept_until := ARRAY(
+      SELECT moment + make_interval(secs => coalesce(
+        (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = u.queue),
+        (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(u.queue))))
+      FROM (SELECT unnest(queues)) u (queue));
+  END IF;
+
+  -- An ID can repeat (core/sequences.sql). If it has a row in _status, ack_with_results replaces that.
+  WITH locked AS MATERIALIZED (
+    SELECT l.*, u.place, u.result, u.prune_at
+    FROM (
+      SELECT generate_series(1, cardinality(candidates)), unnest(queues), unnest(candidates), unnest(ack_jobs.attempts), unnest(checked), unnest(kept_until)
+    ) u (place, queue, id, attempt, result, prune_at), LATERAL (
+      SELECT j.id, j.attempts, j.queue, j.slot, j.created_at, j.run_at, j.claimed_at, j.worker_id, j.payload FROM alkstore._job j
+      WHERE j.id = u.id AND j.queue = u.queue AND j.attempts = u.attempt AND j.claim_expires_at >= moment
+        AND j.serial_key IS NULL AND j.tracked IS NULL AND j.slot IS NOT FALSE
+        AND (u.result IS NULL OR u.prune_at IS NOT NULL AND NOT EXISTS (SELECT 1 FROM alkstore._status s WHERE s.job_id = u.id OFFSET 0))
+      FOR UPDATE SKIP LOCKED) l
+  ), deleted AS (
+    DELETE FROM alkstore._job j WHERE j.id = ANY (ARRAY(SELECT l.id FROM locked l))
+  ), recorded AS (
+    INSERT INTO alkstore._attempt (job_id, attempt, run_at, claimed_at, ended_at, prune_at, queue, outcome, worker_id, payload)
+    SELECT l.id, l.attempts, l.run_at, l.claimed_at, moment, l.prune_at, l.queue, 'done', l.worker_id, l.payload
+    FROM locked l WHERE l.prune_at IS NOT NULL
+    ON CONFLICT DO NOTHING
+  ), stored AS (
+    INSERT INTO alkstore._status (job_id, created_at, queue, attempt, state, run_at, started_at, ended_at, prune_at, result)
+    SELECT l.id, l.created_at, l.queue, l.attempts, 'succeeded', l.run_at, l.claimed_at, moment, l.prune_at, l.result
+    FROM locked l WHERE l.result IS NOT NULL
+  )
+  SELECT array_agg(l.place), array_agg(l.queue) FILTER (WHERE l.slot) INTO ended, freed FROM locked l;
+
+  answers := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
+  IF coalesce(cardinality(ended), 0) < cardinality(job_ids) THEN  -- these calls also reject an invalid name
+    FOR rest IN
+      SELECT u.queue, u.result IS NULL AS is_bare, array_agg(u.place) AS places, array_agg(u.id) AS ids, array_agg(u.attempt) AS attempts,
+        array_agg(u.result) AS results
+      FROM unnest(queues, job_ids, ack_jobs.attempts, ack_jobs.results) WITH ORDINALITY u (queue, id, attempt, result, place)
+      WHERE u.place NOT IN (SELECT unnest(ended))
+      GROUP BY 1, 2, CASE WHEN u.result IS NOT NULL THEN u.place END  -- ack_with_results does not keep the order
+    LOOP
+      FOR item IN
+        SELECT s.result, s.ordinality FROM alkstore.settle_batch(rest.queue, rest.ids, rest.attempts) WITH ORDINALITY s WHERE rest.is_bare
+        UNION ALL
+        SELECT a.result, 1 FROM alkstore.ack_with_results(rest.queue, rest.ids, rest.attempts, rest.results) a WHERE NOT rest.is_bare
+      LOOP
+        answers[(rest.places)[item.ordinality]] := item.result;
+      END LOOP;
+    END LOOP;
+  END IF;
+  FOR n IN 1..coalesce(cardinality(freed), 0) LOOP
+    CONTINUE WHEN freed[n] = name;
+    IF base = alkstore._shared_name(freed[n]) THEN  -- the base queue has been notified
+      name := alkstore._wake(freed[n]);
+    ELSE
+      name := alkstore._wake_freed(freed[n]);
+      base := alkstore._shared_name(name);
+    END IF;
+  END LOOP;
+  RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(answers);
+END $$;
+
+COMMENT ON FUNCTION alkstore.ack_jobs(queues text[], job_ids bigint[], attempts bigint[], results text[]) IS 'Acks claims of any queues in one call, which is faster than a call for each tenant.
+
+- `queues`, `job_ids`, `attempts`: one element for each claim.
+- `results`: optional JSON texts. A claim whose element is not NULL is acked as by `ack_with_results`.
+
+Returns one `settled_job` row for each claim, in order, as `settle_batch` does.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT * FROM alkstore.ack_jobs(''{emails/tenant=7, emails/tenant=8}'', ''{41, 42}'', ''{1, 1}'');';
+
 CREATE FUNCTION alkstore.ack_with_results(queue text, job_ids bigint[], attempts bigint[], results text[], errors text[] DEFAULT NULL::text[]) RETURNS SETOF alkstore.settled_job
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -5272,7 +5895,7 @@ BEGIN
 END $$;
 
 COMMENT ON FUNCTION alkstore.active_tenants(queue text, after text, n bigint) IS 'Lists the tenants'' queues of `queue` in which a claim would find a job if they had no limit. A tenant''s queue is named
-`<queue>/tenant=<tenant>`. A worker calls this about once a second, and claims from the queues in turn.
+`<queue>/tenant=<tenant>`. To claim from them in turns, use `claim_next`.
 
 - `after`: list only the names that sort after this one. Pass the last name of a page to get the next page.
 - `n`: the maximum number of names. Default: no limit.
@@ -5839,6 +6462,67 @@ Errors: AK001 invalid_name.
 Example:
   SELECT attempt, payload FROM alkstore.claim_job(''emails'', 1, ''worker-1'');';
 
+CREATE FUNCTION alkstore.claim_next(queue text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint, prefetch_keys boolean DEFAULT NULL::boolean) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql SECURITY DEFINER
+    SET search_path TO 'pg_catalog', 'pg_temp'
+    SET plan_cache_mode TO 'force_generic_plan'
+    SET enable_seqscan TO 'off'
+    SET enable_bitmapscan TO 'off'
+    SET jit TO 'off'
+    AS $$
+DECLARE
+  may_block boolean := capacity IS NULL;
+  has_tenants boolean;
+BEGIN
+  queue := alkstore._check_public_name('queue', queue);
+  worker_id := alkstore._pin_shard(alkstore._check_name('worker_id', worker_id));
+  n := least(coalesce(n, 1), 2147483647);
+  capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n);
+  IF n > capacity THEN  -- as in claim_with_key_prefetch
+    PERFORM set_config('alkstore._prefetch_slots', 'on', true), set_config('alkstore._prefetch_keys', CASE WHEN prefetch_keys THEN 'on' ELSE '' END, true);
+  END IF;
+  IF n > 0 AND strpos(queue, '/tenant=') = 0 THEN
+    -- The row comes first, because the jobs' indexes can have many dead entries.
+    IF pg_relation_size('alkstore._turn'::regclass, 'main') > 0 THEN
+      SELECT true INTO has_tenants FROM alkstore._turn t WHERE t.queue = claim_next.queue ORDER BY t.lane DESC, t.revision DESC LIMIT 1;
+    END IF;
+    IF has_tenants IS NULL THEN
+      has_tenants := coalesce(
+        (SELECT true FROM alkstore._job j
+         WHERE j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue DESC LIMIT 1),
+        (SELECT true FROM alkstore._job j
+         WHERE NOT j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue LIMIT 1));
+    END IF;
+  END IF;
+  IF has_tenants THEN
+    RETURN QUERY SELECT * FROM alkstore._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
+  ELSE
+    RETURN QUERY
+    SELECT * FROM alkstore._claim(claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+    ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
+  END IF;
+  IF n > capacity THEN
+    PERFORM set_config('alkstore._prefetch_slots', '', true), set_config('alkstore._prefetch_keys', '', true);
+  END IF;
+END $$;
+
+COMMENT ON FUNCTION alkstore.claim_next(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint, prefetch_keys boolean) IS 'Claims jobs from `queue` and its tenants, except the tenant for notices. They take turns, and the database remembers
+whose turn it is. Settle each job with the `queue` of its own row.
+
+- `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, only one attempt or a rate limit
+  are claimed only among the first `capacity` jobs. Default: `n`.
+- `prefetch_keys`: whether jobs with a `serial_key` may exceed the capacity. Default: false.
+
+Returns one `claim_result` row for each job, in the order of the turns. **A last row with `stopped_by` is not a job.**
+After `more`, call again at once, and after `locked` shortly. After any other call without jobs, wait for a wake-up
+notification or the next second.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT queue, job_id, attempt, payload, stopped_by FROM alkstore.claim_next(''emails'', ''worker-1'', 10);';
+
 CREATE FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint DEFAULT 1, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT NULL::boolean, instance text DEFAULT NULL::text, request bigint DEFAULT NULL::bigint) RETURNS SETOF alkstore.claim_result
     LANGUAGE plpgsql SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -6284,7 +6968,7 @@ CREATE FUNCTION alkstore.find_claims(queue text, instance text, request bigint, 
 DECLARE
   moment timestamptz := alkstore._now();
   receipt alkstore._receipt%ROWTYPE;
-  is_limited boolean;
+  limited_queues text[];
 BEGIN
   queue := alkstore._check_name('queue', queue);
   instance := alkstore._check_request(instance, request);
@@ -6298,22 +6982,26 @@ BEGIN
   END IF;
   SELECT * INTO receipt FROM alkstore._receipt r
   WHERE r.instance = find_claims.instance AND r.queue = find_claims.queue AND r.request = find_claims.request;
-  is_limited := EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue IN (find_claims.queue, alkstore._shared_name(find_claims.queue)));
+  limited_queues := ARRAY(SELECT DISTINCT j.queue FROM alkstore._job j WHERE j.id = ANY (receipt.job_ids));  -- several after claim_next
+  limited_queues := ARRAY(
+    SELECT u.name FROM unnest(limited_queues) u (name)
+    WHERE EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = ANY (ARRAY[u.name, alkstore._shared_name(u.name)]) OFFSET 0));
   RETURN QUERY
   SELECT
     j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at,
-    j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key, j.attempts - j.released, is_limited
+    j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key, j.attempts - j.released,
+    j.queue = ANY (limited_queues)
   FROM alkstore._job j
-  WHERE j.id = ANY (receipt.job_ids) AND j.queue = find_claims.queue AND j.claim_expires_at >= moment
+  WHERE j.id = ANY (receipt.job_ids) AND find_claims.queue IN (j.queue, split_part(j.queue, '/tenant=', 1)) AND j.claim_expires_at >= moment
     AND (j.id, j.attempts) IN (SELECT unnest(receipt.job_ids), unnest(receipt.attempts))
   ORDER BY j.priority DESC, j.run_at, j.id;
 END $$;
 
-COMMENT ON FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean) IS 'Returns the jobs that a call of `claim_with_capacity` has claimed, for a worker that did not receive its reply. If
+COMMENT ON FUNCTION alkstore.find_claims(queue text, instance text, request bigint, peek boolean) IS 'Returns the jobs that a call of `claim_next` or `claim_with_capacity` has claimed, for a worker that did not receive its reply. If
 that call has not claimed any jobs yet, it never will. Use it before the instance claims from the queue again.
 
 - `queue`: the queue name.
-- `instance`, `request`: the values that were passed to `claim_with_capacity`.
+- `instance`, `request`: the values that were passed to that call.
 - `peek`: if true, the call changes nothing, so a claim that is still on its way can succeed. Default: false.
 
 Returns one `claimed_job` row for each claim that is still valid. If the lost call is still committing after 200 ms,
@@ -7011,7 +7699,7 @@ COMMENT ON FUNCTION alkstore.grant_worker(role text) IS 'Allows `role` to proces
 `heartbeat`, `ack`, `ack_batch`, `retry`, `release`, `fail`, `end_claims`, `recover_claims`, `claim_with_capacity`,
 `claim_with_key_prefetch`, `settle_batch`, `find_claims`, `next_due`, `wake_channel`, `mute`, `sweep_expired`,
 `sweep_all`, `get_batch`, `get_parent`, `get_status`, `set_progress`, `set_result`, `ack_with_results`,
-`get_child_results`, `get_history`, `is_notice`, `active_tenants`, `get_job`, `outbox_claim`,
+`get_child_results`, `get_history`, `is_notice`, `claim_next`, `ack_jobs`, `active_tenants`, `get_job`, `outbox_claim`,
 `outbox_claim_with_capacity`, `outbox_claim_with_key_prefetch`, `outbox_get_job`, `outbox_sweep_expired`,
 `acquire_lock`, `renew_lock`, `release_lock`, `subscribe`, `read_stream`, `last_offset`, `save_offset`, `trim_stream`,
 `check_in`, `check_out`, `check_in_tasks`, and the views `child_jobs`, `queue_settings`, `limits`, `limit_usage` and
@@ -8056,12 +8744,6 @@ DECLARE
   stop_at pg_catalog.timestamptz;
   timeout interval;
   handler_call pg_catalog.text;
-  -- In a round, each queue in `turns` gets one claim. Those that had a job make up the next round.
-  turns pg_catalog.text[] := '{}'::pg_catalog.text[];
-  next_turns pg_catalog.text[] := turns;
-  turn int := 1;
-  listed_at pg_catalog.timestamptz;
-  claimed_since_listing boolean;
   job pg_catalog.record;
   started_at pg_catalog.timestamptz;
   is_idle boolean;
@@ -8120,34 +8802,10 @@ BEGIN
     SELECT NULL::bigint AS job_id INTO job;
 
     IF NOT is_stopping THEN
-      IF turn > cardinality(turns) THEN
-        -- A listing reads every tenant that has jobs, even delayed ones, so short rounds reuse it for a second.
-        IF next_turns = '{}' OR clock_timestamp() > listed_at + interval '1 second' THEN
-          -- The order is random because a call can end during a round. In a fixed order, the last tenants would never run.
-          next_turns := ARRAY(
-            SELECT name FROM (SELECT queue UNION ALL SELECT alkstore.active_tenants(queue)) listed (name)
-            WHERE name <> queue || '/tenant=__alkstore_notices' ORDER BY random());
-          listed_at := clock_timestamp();
-          claimed_since_listing := false;
-        END IF;
-        turns := next_turns;
-        next_turns := '{}';
-        turn := 1;
-      END IF;
-
-      SELECT * INTO job FROM alkstore.claim_with_capacity(turns[turn], worker_id, 1);
+      SELECT * INTO job FROM alkstore.claim_next(queue, worker_id);
       COMMIT;  -- the attempt now counts, even if the handler ends the session
       SET LOCAL search_path = pg_catalog, pg_temp;
-      IF job.job_id IS NOT NULL THEN
-        next_turns := array_append(next_turns, job.queue);
-        claimed_since_listing := true;
-        turn := turn + 1;
-      ELSIF job.stopped_by = 'shared_limit' THEN
-        is_idle := true;  -- the limit holds back all tenants, so this one keeps its turn
-      ELSE
-        turn := turn + 1;
-        is_idle := turn > cardinality(turns) AND NOT claimed_since_listing;
-      END IF;
+      is_idle := job.job_id IS NULL AND job.stopped_by IS DISTINCT FROM 'more';
       busy := CASE WHEN job.job_id IS NOT NULL THEN 1 WHEN is_idle THEN 0 ELSE busy END;
       is_stopping := is_idle AND until_idle;
     END IF;
@@ -8168,7 +8826,8 @@ BEGIN
     EXIT WHEN is_stopping;
 
     IF is_idle THEN
-      PERFORM pg_sleep_until(least(clock_timestamp() + interval '1 second', stop_at));
+      PERFORM pg_sleep_until(least(stop_at, CASE job.stopped_by
+        WHEN 'locked' THEN clock_timestamp() + interval '20 ms' ELSE date_trunc('second', clock_timestamp()) + interval '1 second' END));
     ELSIF job.job_id IS NOT NULL THEN
       -- The heartbeat locks the job, so no other worker can claim it however long the handler takes. The long lease is never
       -- committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is already lost.
@@ -9438,7 +10097,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_merge_task_activity","_move_to","_needs_write","_next_planned","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity","_turn"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey","_turn_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_claim_shares","_claim_turns","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_lane_key","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_may_prefetch_slots","_merge_task_activity","_move_to","_move_turn","_needs_write","_next_planned","_next_turns","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_queues","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_promote_tenants","_prune_backlog_samples","_prune_inherited_limits","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_jobs","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_next","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -11923,6 +12582,9 @@ ALTER TABLE ONLY alkstore._status
 ALTER TABLE ONLY alkstore._task_activity
     ADD CONSTRAINT _task_activity_pkey PRIMARY KEY (queue, task, period_s, started_at);
 
+ALTER TABLE ONLY alkstore._turn
+    ADD CONSTRAINT _turn_pkey PRIMARY KEY (queue, lane, revision);
+
 CREATE INDEX _attempt_done ON alkstore._attempt USING btree (queue, ended_at, job_id) WHERE (outcome = 'done'::text);
 
 CREATE INDEX _attempt_prune ON alkstore._attempt USING btree (queue, prune_at);
@@ -12133,6 +12795,10 @@ REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FRO
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], capacity bigint, idle boolean, may_wait boolean, shared_row tid, shared_held bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._claim_turns(base text, worker_id text, n bigint, capacity bigint, idle boolean, may_block boolean, instance text, request bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._count_backlog(base text, moment timestamp with time zone, OUT jobs bigint, OUT capped boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
@@ -12221,6 +12887,8 @@ REVOKE ALL ON FUNCTION alkstore._keep_grants_in_dumps() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._keep_predecessors(job_ids bigint[], kept bigint[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._lane_key(queue text, lane integer) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
@@ -12247,13 +12915,19 @@ REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._may_notify() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._may_prefetch_slots(queue text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._merge_task_activity(moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._move_turn(INOUT turn alkstore._turn, name text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._next_planned(name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._next_turns(base text, served text, n bigint, spent text[], moment timestamp with time zone, INOUT budget bigint, OUT names text[], OUT last text, OUT is_whole boolean, OUT is_held boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._notice_form() FROM PUBLIC;
 
@@ -12264,6 +12938,8 @@ REVOKE ALL ON FUNCTION alkstore._notify_if_always(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._now() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._open_batch(job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._open_queues(base text, spent text[], moment timestamp with time zone, INOUT names text[], OUT is_held boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._open_status(queue text, job_id bigint, attempt bigint) FROM PUBLIC;
 
@@ -12294,6 +12970,8 @@ REVOKE ALL ON FUNCTION alkstore._plan(name text, run_times timestamp with time z
 REVOKE ALL ON FUNCTION alkstore._prepare_publishing(moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._promote(queue text, moment timestamp with time zone, few bigint, OUT due bigint[], OUT written bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._promote_tenants(base text, after text, size integer, moment timestamp with time zone, OUT rest text, OUT seen bigint, OUT promoted integer) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._prune_backlog_samples(moment timestamp with time zone) FROM PUBLIC;
 
@@ -12425,6 +13103,8 @@ REVOKE ALL ON FUNCTION alkstore.ack(queue text, job_id bigint, attempt bigint) F
 
 REVOKE ALL ON FUNCTION alkstore.ack_batch(queue text, job_ids bigint[], attempts bigint[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore.ack_jobs(queues text[], job_ids bigint[], attempts bigint[], results text[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore.ack_with_results(queue text, job_ids bigint[], attempts bigint[], results text[], errors text[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.acquire_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
@@ -12446,6 +13126,8 @@ REVOKE ALL ON FUNCTION alkstore.check_out(worker_id text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore.claim(queue text, worker_id text, n bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.claim_job(queue text, job_id bigint, worker_id text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore.claim_next(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint, prefetch_keys boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore.claim_with_capacity(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 

@@ -57,6 +57,7 @@ BEGIN
     WHEN 'per_s' THEN RAISE(ABORT, 'AK003 invalid_option: per_s must be a whole number from 1 to 2147483647')
     WHEN 'capacity' THEN RAISE(ABORT, 'AK003 invalid_option: capacity must be a whole number from 0 to 2147483647')
     WHEN 'idle' THEN RAISE(ABORT, 'AK003 invalid_option: idle must be 0 or 1')
+    WHEN 'prefetch_keys' THEN RAISE(ABORT, 'AK003 invalid_option: prefetch_keys must be 0 or 1')
     WHEN 'peek' THEN RAISE(ABORT, 'AK003 invalid_option: peek must be 0 or 1')
     WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
     WHEN 'keep_s' THEN RAISE(ABORT, 'AK003 invalid_option: keep_s must be a whole number from 1 to 2147483647')
@@ -1238,7 +1239,8 @@ BEGIN
   FROM __alkstore_receipt r INDEXED BY __alkstore_receipt_request
   CROSS JOIN json_each(r.claims) c CROSS JOIN __alkstore_job_2 j ON j.id = CAST(c.key AS INTEGER)
   WHERE r.instance = NEW.instance AND r.queue = NEW.queue AND r.request = NEW.request
-    AND +j.queue = NEW.queue AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
+    AND NEW.queue IN (+j.queue, substr(j.queue, 1, instr(j.queue, '/tenant=') - 1))
+    AND j.attempts = c.value AND j.claim_expires_at >= (SELECT now FROM __alkstore_clock)
   ORDER BY j.priority DESC, j.run_at, j.id;
 END;
 
@@ -1292,8 +1294,8 @@ CREATE TRIGGER __alkstore_offer_limited INSTEAD OF INSERT ON __alkstore_offer
 WHEN coalesce(NEW.instance, NEW.request) IS NULL
   AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, (
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, room, shared)
+  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.capacity, (
     SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
       '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
@@ -1306,13 +1308,13 @@ BEGIN
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.instance, NEW.request);
 END;
 
-CREATE VIEW __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared, room) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
   INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
-  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now)
+  INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
     CASE
@@ -1327,24 +1329,32 @@ BEGIN
       ELSE NEW.n
     END,
     coalesce(
-      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.capacity, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.shared),
-    NEW.shared, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
+      (SELECT max(0, min(coalesce(NEW.shared, NEW.n), NEW.room, jobs)) FROM __alkstore_allowance WHERE queue = NEW.queue), min(NEW.shared, NEW.room)),
+    NEW.shared, NEW.room, NEW.capacity, NEW.idle, NEW.keys_may_wait, (SELECT now FROM __alkstore_clock));
 END;
 
-CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
 BEGIN
-  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_check_request(instance, request) SELECT NEW.instance, NEW.request WHERE coalesce(NEW.instance, NEW.request) IS NOT NULL;
   INSERT INTO __alkstore_set_claim_stop(reason)
   SELECT 'duplicate' FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
   SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
-  VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait);
-  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+  SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait WHERE NEW.takes_turns IS NULL;
+  INSERT INTO __alkstore_claim_turns
+  SELECT
+    NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
+    NEW.capacity, NEW.idle, NEW.keys_may_wait,
+    iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
+      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)),
+    iif(instr(NEW.queue, '/tenant='), NULL, NEW.queue || '/tenant>'), now
+  FROM __alkstore_clock WHERE NEW.takes_turns;
+  SELECT RAISE(IGNORE) WHERE NEW.instance IS NULL OR NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_delete_receipt(id)
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
@@ -1358,8 +1368,8 @@ SELECT
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 
-CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, capacity, idle, keys_may_wait, now) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
@@ -1400,7 +1410,7 @@ BEGIN
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
-      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.capacity, 'shared_limit', iif(taken = NEW.capacity, 'capacity', 'limit'))
+      WHEN taken = NEW.allowed THEN iif(taken = NEW.shared AND taken < NEW.room, 'shared_limit', iif(taken = NEW.room, 'capacity', 'limit'))
       WHEN taken = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
       ELSE (
         SELECT iif(alone, 'alone', 'capacity') FROM __alkstore_claimable
@@ -2335,6 +2345,178 @@ BEGIN
     AND (l.concurrency IS NULL OR (
       SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = l.queue AND ready = 0 LIMIT 1 OFFSET 100) IS NULL)
   LIMIT NEW.n;
+END;
+
+CREATE TABLE __alkstore_turn (
+  queue       TEXT PRIMARY KEY,
+  served      TEXT NOT NULL,
+  goal        TEXT,
+  searched_at INTEGER,
+  recent      TEXT NOT NULL DEFAULT '[]',
+  scanned     TEXT,
+  scanned_at  INTEGER
+) WITHOUT ROWID;
+
+CREATE VIEW __alkstore_turn_state(queues, name, state) AS
+SELECT q.json, q.value, iif(
+  (SELECT jobs FROM __alkstore_allowance WHERE queue = q.value) <= 0 AND EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = q.value),
+  -1, (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.value)))
+FROM json_each q;
+
+CREATE VIEW __alkstore_move_turn(queue, name, gives_up) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_move_turn_call INSTEAD OF INSERT ON __alkstore_move_turn
+WHEN NEW.name IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_turn(queue, served) SELECT NEW.queue, NEW.queue WHERE NEW.name <> NEW.queue ON CONFLICT DO NOTHING;
+  UPDATE __alkstore_turn SET
+    served = NEW.name,
+    goal = CASE WHEN goal IS NULL AND NEW.gives_up THEN served WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END,
+    searched_at = iif(goal IS NULL AND NEW.gives_up, (SELECT now FROM __alkstore_clock), searched_at)
+  WHERE queue = NEW.queue;
+END;
+
+CREATE VIEW __alkstore_scan_tenant(queue, name, step, max_changes, now) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_scan_tenant_call INSTEAD OF INSERT ON __alkstore_scan_tenant
+BEGIN
+  INSERT INTO __alkstore_promote(queue, now) SELECT NEW.name, NEW.now
+  WHERE total_changes() < NEW.max_changes AND NEW.name <> NEW.queue || '/tenant=__alkstore_notices'
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.name);
+  INSERT INTO __alkstore_turn(queue, served, scanned_at) SELECT NEW.queue, NEW.queue, NEW.now WHERE NEW.step IN (0, 50, 1000)
+  ON CONFLICT DO UPDATE SET scanned = iif(NEW.step = 1000, NEW.name, NULL), scanned_at = NEW.now;
+END;
+
+CREATE VIEW alkstore_claim_next(queue, worker_id, n, capacity, idle, instance, request, prefetch_keys) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_next_check INSTEAD OF INSERT ON alkstore_claim_next
+BEGIN
+  -- This checks the names and clears the last result.
+  INSERT INTO alkstore_claim(queue, worker_id, n) VALUES (NEW.queue, NEW.worker_id, 0);
+  INSERT INTO __alkstore_check_option(name, value, least, greatest)
+  VALUES ('n', NEW.n, NULL, NULL), ('capacity', NEW.capacity, 0, 2147483647), ('idle', NEW.idle, 0, 1), ('prefetch_keys', NEW.prefetch_keys, 0, 1);
+  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns)
+  VALUES (
+    NEW.queue, NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1), CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER),
+    NEW.idle IS NOT FALSE, NEW.prefetch_keys IS TRUE, NEW.instance, NEW.request, 1);
+END;
+
+CREATE TABLE __alkstore_gathered (position INTEGER PRIMARY KEY, job_id INTEGER);
+
+CREATE VIEW __alkstore_claim_turns(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_turns_call INSTEAD OF INSERT ON __alkstore_claim_turns
+BEGIN
+  -- These two reasons end the passes. Any other stays, so that a repeated empty call writes nothing.
+  DELETE FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone');
+  INSERT INTO __alkstore_scan_tenant
+  SELECT NEW.queue, name, step, total_changes() + 10000, NEW.now FROM (
+    WITH RECURSIVE due(name, step) AS (
+      SELECT coalesce(scanned, NEW.queue || '/tenant='), scanned IS NULL FROM (SELECT 1) LEFT JOIN __alkstore_turn ON queue = NEW.queue
+      WHERE NEW.n > 0 AND (scanned IS NOT NULL OR scanned_at IS NOT NEW.now)
+      UNION ALL
+      SELECT (SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue > name), step + 1
+      FROM due WHERE name < NEW.bound AND step < 1000)
+    SELECT * FROM due)
+  WHERE name < NEW.bound AND (step IN (0, 50, 1000) OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now));
+
+  INSERT INTO __alkstore_find_turns
+  SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound, NEW.now, value
+  FROM json_each('[0, 1, 2, 3, 4, 5, 6, 7]');
+
+  INSERT INTO __alkstore_claimed(job_id) SELECT job_id FROM __alkstore_gathered WHERE job_id IS NOT NULL ORDER BY position;
+  INSERT INTO __alkstore_set_claim_stop
+  SELECT CASE
+    WHEN count(job_id) >= NEW.n OR count(job_id) = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
+    WHEN count(*) - count(job_id) = 8 THEN 'more'
+    ELSE (SELECT reason FROM __alkstore_claim_stop) END
+  FROM __alkstore_gathered;
+  DELETE FROM __alkstore_gathered WHERE position > 0;
+END;
+
+CREATE VIEW __alkstore_find_turns(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now, pass) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_find_turns_call INSTEAD OF INSERT ON __alkstore_find_turns
+WHEN (SELECT count(job_id) < NEW.n AND count(*) - count(job_id) = NEW.pass FROM __alkstore_gathered)
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
+BEGIN
+  INSERT INTO __alkstore_claim_shares
+  SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, * FROM (
+    WITH RECURSIVE start AS MATERIALIZED (
+      SELECT *, min((wanted - 1) / iif(NEW.n - NEW.capacity >= 32 AND jobs IS NULL, (NEW.n - NEW.capacity) / 8, 1) + 1, wanted) AS most FROM (
+        SELECT min(NEW.n - (SELECT count(job_id) FROM __alkstore_gathered), coalesce(jobs, NEW.n)) AS wanted, jobs,
+          coalesce(served, NEW.queue) AS origin, goal IS NULL AND searched_at IS NEW.now AS has_searched, recent
+        FROM (SELECT (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS jobs) LEFT JOIN __alkstore_turn ON queue = NEW.queue)
+    ), ring(name, state, next, found, step, laps) AS (
+      SELECT NULL, 0, origin, 0, -1, 0 FROM start
+      UNION ALL
+      SELECT
+        next,
+        iif(step < 0 OR next = NEW.queue || '/tenant=__alkstore_notices', 0, (SELECT state FROM __alkstore_turn_state WHERE queues = json_array(next))),
+        coalesce((
+          SELECT max(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+          WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < iif(next = NEW.queue, NEW.bound, next)), NEW.queue),
+        found + (state = 1), step + 1, laps + (next = NEW.queue)
+      FROM ring, start
+      WHERE found + (state = 1) < most AND step - found - (state = 1) < 200 AND laps + (next < origin) < 2 AND NOT has_searched)
+    SELECT NEW.shared, wanted, most, json_group_array(name) FILTER (WHERE state = 1), min(state) < 0,
+      max(name) FILTER (WHERE step - found - (state = 1) = 200), iif(has_searched OR sum(state < 1) > 201, coalesce(recent, '[]'), NULL)
+    FROM ring, start);
+END;
+
+CREATE VIEW __alkstore_claim_shares(queue, worker_id, capacity, idle, keys_may_wait, shared, wanted, most, names, is_held, last, recent) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_shares_call INSTEAD OF INSERT ON __alkstore_claim_shares
+BEGIN
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.last, 1);
+  -- This reason stays if no queue is open.
+  INSERT INTO __alkstore_set_claim_stop VALUES (CASE
+    WHEN NEW.wanted <= 0 THEN 'shared_limit'
+    WHEN (SELECT coalesce(scanned, goal || NEW.last) FROM __alkstore_turn WHERE queue = NEW.queue) IS NOT NULL THEN 'more'
+    WHEN NEW.is_held OR NEW.recent IS NOT NULL THEN 'limit' END);
+  -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
+  INSERT INTO __alkstore_claim_share
+  SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, value, key, NEW.wanted / k + (key < NEW.wanted % k),
+    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL
+  FROM (
+    SELECT json_group_array(value) AS names, count(*) AS k FROM (
+      SELECT value FROM json_each(NEW.names)
+      UNION ALL
+      SELECT name FROM __alkstore_turn_state WHERE queues = NEW.recent AND state = 1 AND NOT instr(NEW.names, json_quote(name))
+      LIMIT max(NEW.most, 0))), json_each(names);
+END;
+
+CREATE VIEW __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_claim_share_call INSTEAD OF INSERT ON __alkstore_claim_share
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
+BEGIN
+  INSERT INTO __alkstore_inherit_limit VALUES (NEW.name, 1);
+  -- Only a rate keeps limited jobs within the capacity.
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared, room)
+  SELECT NEW.name, NEW.worker_id, NEW.n, max(0, NEW.capacity - count(job_id)), NEW.idle AND count(job_id) = 0, NEW.keys_may_wait,
+    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared),
+    iif(
+      coalesce((SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.name), (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared)),
+      max(0, NEW.capacity - count(job_id)), NEW.n)
+  FROM __alkstore_gathered;
+  -- A queue whose first job does not fit keeps its turn.
+  SELECT RAISE(IGNORE) FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone') AND NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+  INSERT INTO __alkstore_set_claim_stop SELECT 'alone' FROM alkstore_claimed_brief WHERE NEW.idle AND alone;
+  INSERT INTO __alkstore_gathered(job_id) SELECT NULL WHERE NEW.i = 0;
+  INSERT INTO __alkstore_gathered(job_id) SELECT job_id FROM __alkstore_claimed ORDER BY position;
+  DELETE FROM __alkstore_claimed WHERE position > 0;
+  UPDATE __alkstore_turn SET
+    recent = json_insert((SELECT json_group_array(value) FROM json_each(recent) WHERE value <> NEW.name), '$[#]', NEW.name)
+  WHERE queue = NEW.queue AND (NEW.uses_recent OR goal IS NOT NULL) AND (NEW.ends_turn OR NOT instr(recent, json_quote(NEW.name)));
+  UPDATE __alkstore_turn SET recent = '[]', goal = NULL, searched_at = NULL WHERE queue = NEW.queue AND json_array_length(recent) > 64;
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.ends_turn AND NOT NEW.uses_recent, NEW.name, NULL), 0);
 END;
 
 CREATE TABLE __alkstore_lock (
@@ -3756,6 +3938,8 @@ CREATE TRIGGER __alkstore_erase_settings_call INSTEAD OF INSERT ON __alkstore_er
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
+  DELETE FROM __alkstore_turn WHERE EXISTS (
+    SELECT 1 FROM json_each(json_insert(recent, '$[#]', served, '$[#]', goal, '$[#]', scanned)) WHERE value = queue || NEW.suffix);
   DELETE FROM __alkstore_worker WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_activity WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_fired WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
@@ -4297,12 +4481,12 @@ FROM json_each(
 "table": ["__alkstore_activity", "__alkstore_attempt", "__alkstore_backlog_sample", "__alkstore_batch",
   "__alkstore_cancelled", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
   "__alkstore_dead_job", "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event",
-  "__alkstore_fired", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
-  "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
-  "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
-  "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
-  "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed", "__alkstore_worker",
-  "alkstore_enqueue"],
+  "__alkstore_fired", "__alkstore_gathered", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key",
+  "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload",
+  "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
+  "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting",
+  "__alkstore_status", "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed",
+  "__alkstore_turn", "__alkstore_worker", "alkstore_enqueue"],
 "index": ["__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune",
   "__alkstore_backlog_sample_age", "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent",
   "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died",
@@ -4320,46 +4504,47 @@ FROM json_each(
   "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
   "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
   "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
-  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claimable", "__alkstore_clock",
-  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt",
-  "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
-  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
+  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_share", "__alkstore_claim_shares",
+  "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
+  "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record",
+  "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients",
+  "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
   "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch",
   "__alkstore_end_child", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
   "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
-  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
-  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
-  "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
-  "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_serial_key",
-  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
-  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_next_due_of", "__alkstore_offer",
-  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_plan",
-  "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits",
-  "__alkstore_prune_locks", "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans",
-  "__alkstore_queues", "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips",
-  "__alkstore_record_tasks", "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release",
-  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
-  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_schedule_clocks",
-  "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
-  "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
-  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
-  "__alkstore_trim_stream", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results",
-  "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children",
-  "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled",
-  "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results",
-  "alkstore_claim", "alkstore_claim_job", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
-  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
-  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
-  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
+  "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
+  "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues",
+  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period",
+  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
+  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
+  "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_purge_range",
+  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
+  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
+  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite",
+  "__alkstore_sample_backlog", "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status",
+  "__alkstore_scan_tenant", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+  "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
+  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
+  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
+  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
+  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
+  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
+  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
+  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
+  "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar",
+  "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
+  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
+  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
+  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
+  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims",
+  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
   "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
   "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
   "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
@@ -4386,9 +4571,11 @@ FROM json_each(
   "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused",
   "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call", "__alkstore_claim_check",
   "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
-  "__alkstore_claim_limited", "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
-  "__alkstore_consumers_delete_refused", "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused",
-  "__alkstore_count_deleted_call", "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
+  "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_share_call",
+  "__alkstore_claim_shares_call", "__alkstore_claim_turns_call", "__alkstore_claim_with_capacity_check",
+  "__alkstore_claim_with_key_prefetch_check", "__alkstore_consumers_delete_refused",
+  "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused", "__alkstore_count_deleted_call",
+  "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
   "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
   "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_delete_sample_call",
   "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call",
@@ -4396,34 +4583,35 @@ FROM json_each(
   "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
   "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
-  "__alkstore_find_claims_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
-  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
-  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
-  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
-  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
-  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
-  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
-  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
-  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
-  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
-  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
-  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call",
-  "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call",
-  "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
-  "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
-  "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_purge_history_call",
-  "__alkstore_purge_range_call", "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
-  "__alkstore_queue_settings_insert_refused", "__alkstore_queue_settings_update_refused",
-  "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
-  "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
-  "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
-  "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
-  "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
-  "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call",
-  "__alkstore_rewind_call", "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
+  "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
+  "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
+  "__alkstore_forget_batch_call", "__alkstore_forget_child_call", "__alkstore_forget_event_call",
+  "__alkstore_forget_status_call", "__alkstore_free_task_name_call", "__alkstore_heartbeat_call",
+  "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
+  "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
+  "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
+  "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
+  "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
+  "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
+  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
+  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
+  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
+  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
+  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+  "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
+  "__alkstore_queue_settings_delete_refused", "__alkstore_queue_settings_insert_refused",
+  "__alkstore_queue_settings_update_refused", "__alkstore_queue_stats_update_refused",
+  "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
+  "__alkstore_record_tasks_call", "__alkstore_recover_claims_call", "__alkstore_refuse_payload_call",
+  "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+  "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
+  "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
+  "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
+  "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
   "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
-  "__alkstore_schedule_check", "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call",
-  "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
+  "__alkstore_scan_tenant_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+  "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
   "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused", "__alkstore_send_notice_call",
   "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
   "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",

@@ -317,6 +317,7 @@ WITH call AS (
       WHEN p.proname IN (
         'unschedule', 'extend_calendar', 'fire_schedules', 'trigger_schedule', 'trigger_run', 'pause_schedule', 'resume_schedule',
         'check_out', 'payload_limit', 'set_payload_limit') THEN NULL
+      WHEN p.proname = 'ack_jobs' THEN 'queue_shard(NULL)'  -- see spread_calls.sql
       WHEN p.proname = 'erase_tenant' THEN 'erasure_shard($1)'
       WHEN p.proname IN ('schedule', 'set_schedule', 'check_in') THEN 'queue_shard(queue)'
       WHEN p.proname IN ('lead_schedules', 'resign_schedules') THEN 'checked_shard(''__alkstore_scheduler'')'
@@ -426,6 +427,7 @@ SELECT
         WHEN c.name = 'cancel_batch' THEN ' WHERE cancelled > 0'
         WHEN c.name = 'settle_batch' THEN ' WHERE FOUND AND (''heartbeat'' = ALL (outcomes)) IS NOT TRUE'
         WHEN c.result = 'boolean' THEN ' WHERE answer' WHEN c.result = 'bigint' THEN ' WHERE answer > 0' ELSE ' WHERE FOUND' END,
+      CASE c.name WHEN 'ack_jobs' THEN 'PERFORM alkstore_front.wake_freed(q.name) FROM (SELECT DISTINCT unnest(queues)) q (name)' END,
       CASE c.name WHEN 'resume' THEN $$PERFORM alkstore._wake($1 || '/tenant=') WHERE answer AND strpos($1, '/tenant=') = 0$$ END,
       CASE c.shape WHEN 'value' THEN 'RETURN answer' END))
 FROM call c ORDER BY c.name;

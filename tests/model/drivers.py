@@ -168,7 +168,8 @@ class Postgres(Driver, streams.Postgres):
         sql = (
             f"SELECT {_as_numbers(CLAIM_COLUMNS)}, stopped_by "
             f"FROM {self._function(call)}"
-            "(%s, %s, %s::bigint, %s::bigint, %s::boolean, %s::text, %s::bigint)"
+            "(%s, %s, %s::bigint, %s::bigint, %s::boolean, %s::text, %s::bigint"
+            f"{', %s::boolean' if call == 'claim_next' else ''})"
         )
         rows = self.run(sql, queue, *arguments)
         stopped_by = None
@@ -179,6 +180,12 @@ class Postgres(Driver, streams.Postgres):
         return [row[:-1] for row in rows], stopped_by
 
     claim_with_key_prefetch = partialmethod(claim_with_capacity, call="claim_with_key_prefetch")
+    claim_next = partialmethod(claim_with_capacity, call="claim_next")
+
+    def ack_jobs(self, claims: list[Row]) -> list[bool]:
+        call = "alkstore.ack_jobs(%s::text[], %s::bigint[], %s::bigint[])"
+        rows = self.run(f"SELECT result FROM {call}", *map(list, zip(*claims, strict=True)))
+        return [result == "accepted" for (result,) in rows]
 
     def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
         find_claims = "alkstore.find_claims(%s, %s, %s::bigint, %s::boolean)"
@@ -447,14 +454,20 @@ class Sqlite(Driver, streams.Sqlite):
     ) -> tuple[list[Row], str | None]:
         sql = f"""
             INSERT INTO alkstore_{call}(
-              {self.kind}, worker_id, n, capacity, idle, instance, request)
-            VALUES (?, ?, ?, ?, ?, ?, ?)
+              {self.kind}, worker_id, n, capacity, idle, instance, request
+              {", prefetch_keys" if call == "claim_next" else ""})
+            VALUES (?{", ?" * len(arguments)})
             RETURNING (SELECT jobs FROM alkstore_claimed_json),
               (SELECT stopped_by FROM alkstore_claim_stop)"""
         [(jobs, stopped_by)] = self.run(sql, queue, *arguments)
         return _claimed_rows(jobs), stopped_by
 
     claim_with_key_prefetch = partialmethod(claim_with_capacity, call="claim_with_key_prefetch")
+    claim_next = partialmethod(claim_with_capacity, call="claim_next")
+
+    def ack_jobs(self, claims: list[Row]) -> list[bool]:
+        sql = "INSERT INTO alkstore_settle_batch(queue, job_id, attempt) VALUES (?, ?, ?)"
+        return [bool(self.run(f"{sql} RETURNING 1", *claim)) for claim in claims]
 
     def find_claims(self, queue: str, instance: str, request: int, peek: bool | None) -> list[Row]:
         sql = (

@@ -371,6 +371,7 @@ class Model(Streams):
         request: int | None,
         *,
         prefetch_keys: bool = False,
+        prefetch_slots: bool = False,
         observed: tuple[list[int], str | None] | None = None,
     ) -> tuple[list[Job], str | None]:
         """Return the claimed jobs and stopped_by.
@@ -384,16 +385,15 @@ class Model(Streams):
             return [], "duplicate"
         if n <= 0 or self.is_paused(queue):
             return [], None
-        if self.shared_limit(queue) and not (
-            capacity and self.allowances(queue, n)["shared_limit"]
-        ):
-            return [], "shared_limit" if capacity else "capacity"
+        room = n if prefetch_slots else capacity  # for limited jobs
+        if self.shared_limit(queue) and not (room and self.allowances(queue, n)["shared_limit"]):
+            return [], "shared_limit" if room else "capacity"
         allowed = n
         self.inherit_limit(queue)
         if self.must_inherit(queue):  # It has no backlog.
             return [], None
         if allowances := self.allowances(queue, n):
-            allowed = min(capacity, *allowances.values())
+            allowed = min(room, *allowances.values())
         ready = self.claimable(queue) if allowed else []
 
         def misfit(job: Job, position: int) -> str | None:
@@ -417,7 +417,7 @@ class Model(Streams):
             if job.suspected_poison(self.now):
                 break
         if len(taken) == allowed < n:
-            bounds = {"capacity": capacity} | allowances
+            bounds = {"capacity": room} | allowances
             stopped_by = next(reason for reason, bound in bounds.items() if bound == allowed)
         self.lease(taken, worker_id)
         if taken and request is not None:

@@ -74,6 +74,7 @@ CHILD_WEIGHTS = {
 }  # fmt: skip
 TENANT_WEIGHTS = {
     "set_prefix_limit": 12, "set_limit": 3, "enqueue": 12, "enqueue_batch": 8,
+    "claim_next": 8, "ack_jobs": 2,
     "claim_for_tenant": 14, "claim": 2, "claim_with_capacity": 10, "find_claims": 1, "ack": 6,
     "ack_batch": 1, "settle_batch": 3, "retry": 2, "snooze": 2, "cancel": 1, "revive": 1,
     "sweep_expired": 6, "sweep_in_batches": 3, "pause_or_resume": 4, "set_history": 4,

@@ -76,7 +76,9 @@ BEGIN
       ('_jobs_by_notice', '{claim}', '_jobs_by_notice'),
       ('end_claims', '{heartbeat}', 'end_claims'),
       ('ack_with_results', '{ack, ack_batch, set_result}', 'ack_with_results'),
-      ('recover_claims', '{heartbeat, end_claims}', 'recover_claims')
+      ('recover_claims', '{heartbeat, end_claims}', 'recover_claims'),
+      ('claim_next', '{claim, claim_with_capacity, claim_with_key_prefetch}', 'claim_next'),
+      ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -39,6 +39,18 @@ BEGIN
   RAISE WARNING 'shard % is unreachable, so its jobs and schedules have to wait', shard USING ERRCODE = '01AK1', DETAIL = error;
 END $$;
 
+CREATE OR REPLACE FUNCTION alkstore_front.is_reachable(shard integer) RETURNS boolean LANGUAGE plpgsql
+AS $$
+DECLARE
+  started_at timestamptz := clock_timestamp();
+BEGIN
+  PERFORM alkstore_front.begin_visit(shard), alkstore_front.ping_shard(shard);
+  RETURN true;
+EXCEPTION WHEN internal_error OR connection_exception OR admin_shutdown OR crash_shutdown OR cannot_connect_now THEN
+  PERFORM alkstore_front.skip_shard(shard, clock_timestamp() - started_at, SQLERRM);
+  RETURN false;
+END $$;
+
 -- purge_history takes one shard after another, for the same reason as erase_tenant.
 CREATE TABLE IF NOT EXISTS alkstore_front.purge (
   queue text COLLATE "C", older_than_s bigint, shard integer NOT NULL, saved_at timestamptz NOT NULL, PRIMARY KEY (queue, older_than_s));
@@ -129,7 +141,51 @@ FROM (VALUES
   -- A claim of notices takes them from one shard, so that a job that must run alone is not combined with another shard's jobs.
   ('{claim,claim_with_capacity,claim_with_key_prefetch}', 'is_everywhere(queue)',
     format(:'visit', 'random()', 'RETURN QUERY SELECT * FROM %s; EXIT WHEN FOUND')),
-  ('{find_claims}', 'is_everywhere(queue)', format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
+  -- So does claim_next, which makes turns equal only within a shard. The claim is outside the block that skips a shard, because the
+  -- caller must learn of a lost reply. A shard whose next job must run alone comes first, or the worker would never become idle for it.
+  ('{claim_next}', 'is_spread(queue)', $$DECLARE shard integer; job alkstore.claim_result; stop alkstore.claim_result; is_done boolean; BEGIN
+    FOR shard IN
+      SELECT s FROM unnest(alkstore_front.shards()) s
+      ORDER BY s || ' ' || queue IS DISTINCT FROM current_setting('alkstore._alone_on', true), random()
+    LOOP
+      CONTINUE WHEN NOT alkstore_front.is_reachable(shard);
+      is_done := false;
+      PERFORM set_config('alkstore._alone_on', '', false) WHERE current_setting('alkstore._alone_on', true) = shard || ' ' || queue;
+      FOR job IN SELECT * FROM %s LOOP
+        IF job.job_id IS NULL THEN
+          stop := CASE WHEN job.stopped_by IN ('limit', 'locked') AND stop.stopped_by IN ('more', 'locked') THEN stop ELSE job END;
+          is_done := is_done OR job.stopped_by IN ('capacity', 'alone', 'duplicate');
+          PERFORM set_config('alkstore._alone_on', shard || ' ' || queue, false) WHERE job.stopped_by = 'alone';
+        ELSIF alkstore_front.placed_shard(job.queue) = shard OR alkstore_front.is_everywhere(job.queue) THEN
+          RETURN NEXT job;
+          is_done := true;
+        ELSE  -- doctor reports a misplaced tenant. Its acks would go to another shard, so its jobs must not run.
+          PERFORM FROM alkstore_front.on_shard_settle_batch(shard, job.queue, ARRAY[job.job_id], ARRAY[job.attempt], '{release}', NULL, '{60}');
+          stop.queue := queue;
+          stop.stopped_by := 'more';
+        END IF;
+      END LOOP;
+      EXIT WHEN is_done;
+    END LOOP;
+    IF is_done IS NULL THEN
+      RAISE connection_failure USING MESSAGE = 'no shard is reachable';
+    ELSIF stop.stopped_by IS NOT NULL THEN
+      RETURN NEXT stop;
+    END IF;
+    END$$),
+  -- The home shard is not skipped, because the other claims on the base queue use only that one.
+  ('{find_claims}', 'has_copied_settings(queue)', $$PERFORM alkstore_front.ping_shard(alkstore_front.queue_shard(queue))
+    WHERE NOT alkstore_front.is_everywhere(queue);
+    $$ || format(:'visit', 's', 'RETURN QUERY SELECT * FROM %s')),
+  -- Arrays that do not match go to one shard, which rejects them.
+  ('{ack_jobs}', $$has_several_shards() AND '[1:' || cardinality(job_ids) || ']' = ALL (
+      ARRAY[array_dims(queues), array_dims(job_ids), array_dims(attempts), array_dims(coalesce(results, queues))])$$,
+    $$RETURN QUERY SELECT r.job_id, r.attempt, r.result
+    FROM (
+      SELECT alkstore_front.job_shard(u.queue, u.id), array_agg(u.place), array_agg(u.queue), array_agg(u.id), array_agg(u.attempt), array_agg(u.result)
+      FROM unnest($1, $2, $3, $4) WITH ORDINALITY u (queue, id, attempt, result, place) GROUP BY 1
+    ) p (shard, places, names, ids, numbers, texts), alkstore_front.on_shard_ack_jobs(p.shard, p.names, p.ids, p.numbers, p.texts) WITH ORDINALITY r
+    ORDER BY p.places[r.ordinality]$$),
   ('{end_claims,recover_claims}', 'has_copied_settings(queue)', format(:'visit', 's', 'answer := coalesce(answer, 0) + %s')),
   ('{next_due}', 'is_everywhere(queue)', format(:'visit', 's', 'answer := least(answer, %s)')),
   -- Each shard gets the whole batch, and rejects the jobs of the others.

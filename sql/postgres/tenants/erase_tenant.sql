@@ -292,6 +292,9 @@ BEGIN
   deleted := 0::bigint;
   DELETE FROM alkstore._receipt r WHERE r.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._receipt l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
+  -- With the lane's lock, no claim_next waits for the row.
+  DELETE FROM alkstore._turn t WHERE CASE WHEN t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned])
+    THEN pg_try_advisory_xact_lock(alkstore._lane_key(t.queue, t.lane)) END;
   DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
   PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);
@@ -324,7 +327,8 @@ BEGIN
       SELECT r.queue FROM alkstore._receipt r UNION ALL SELECT a.queue FROM alkstore._activity a
       UNION ALL SELECT s.queue FROM alkstore._deletion_scan s UNION ALL SELECT l.queue FROM alkstore._queue_limit l
       UNION ALL SELECT s.queue FROM alkstore._queue_setting s UNION ALL SELECT s.notice_queue FROM alkstore._queue_setting s
-      UNION ALL SELECT p.queue FROM alkstore._paused_queue p) t
+      UNION ALL SELECT p.queue FROM alkstore._paused_queue p
+      UNION ALL SELECT unnest(u.recent || ARRAY[u.served, u.goal, u.scanned]) FROM alkstore._turn u) t
     WHERE alkstore._is_of_tenant(t.queue, suffix));
 END $$;
 

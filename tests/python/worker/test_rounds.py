@@ -13,7 +13,7 @@ from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
 from alkstore.calls import FETCH_BYTES, Call, Round
 from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.consume.maintenance import QueueActivity
-from alkstore.consume.rotation import Claimer, Group, Rotation
+from alkstore.consume.rotation import Claimer, Rotation
 from alkstore.worker import completer, dispatcher
 from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
@@ -170,7 +170,7 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
 def due_queues(n):
     rotation = Rotation()
     for number in range(n):
-        rotation.add(Claimer(str(number), QueueActivity(), Group()))
+        rotation.add(Claimer(str(number), QueueActivity()))
     return rotation.upcoming(time.monotonic(), ())
 
 

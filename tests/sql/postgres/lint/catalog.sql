@@ -106,7 +106,7 @@ SELECT is(
     'r _batch', 'r _batch_tally', 'r _child', 'r _consumer', 'r _dead_job', 'r _deletion_scan', 'r _ended_batch',
     'r _event', 'r _job', 'r _keyed_job', 'r _lock', 'r _paused_queue', 'r _place', 'r _planned_run', 'r _queue_limit',
     'r _queue_setting', 'r _receipt', 'r _schedule', 'r _schedule_detail', 'r _schedule_state', 'r _setting', 'r _status',
-    'r _task_activity'],
+    'r _task_activity', 'r _turn'],
   '[lint] the schema has exactly the tables and sequences that a dump must include');
 
 SELECT * FROM finish();
