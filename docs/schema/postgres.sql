@@ -1568,7 +1568,7 @@ BEGIN
   END IF;
 END $$;
 
-CREATE FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], capacity bigint, idle boolean, may_wait boolean, shared_row tid, shared_held bigint[]) RETURNS SETOF alkstore.claim_result
+CREATE FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], wanted bigint, capacity bigint, idle boolean, shared_row tid, shared_held bigint[]) RETURNS SETOF alkstore.claim_result
     LANGUAGE plpgsql
     AS $$
 DECLARE
@@ -1604,7 +1604,7 @@ BEGIN
         SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held FROM alkstore._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
     LOOP
       EXIT WHEN CASE WHEN t.name = base THEN coalesce(t.concurrency, t.rate) IS NOT NULL
-        ELSE (t.concurrency, t.rate, t.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s) OR may_wait AND t.rate > 0 END;
+        ELSE (t.concurrency, t.rate, t.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s) OR wanted > capacity AND t.rate > 0 END;
       done := done + 1;
       CONTINUE WHEN coalesce(t.concurrency, t.rate) IS NULL;
       limit_rows[done] := t.place;
@@ -1625,8 +1625,9 @@ BEGIN
   FOR t IN
     SELECT ARRAY(
       SELECT CASE
-        WHEN j.lapsed OR j.claim_expires_at IS NOT NULL OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated
-          OR may_wait AND j.max_attempts = 1 THEN -j.id
+        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
+          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
+        WHEN j.claim_expires_at IS NOT NULL THEN 0  -- _claim records the lapse
         ELSE j.id END
       FROM alkstore._job j
       WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
@@ -1635,7 +1636,7 @@ BEGIN
       FOR NO KEY UPDATE SKIP LOCKED) AS ids
     FROM (SELECT unnest(together), unnest(allowed[:cardinality(together)])) u (name, n)
   LOOP
-    EXIT WHEN t.ids = '{}' OR 0 > ANY (t.ids);
+    EXIT WHEN t.ids = '{}' OR 0 >= ANY (t.ids);
     done := done + 1;
     picked := picked || t.ids;
     CONTINUE WHEN limit_rows[done] IS NULL;
@@ -1659,7 +1660,8 @@ BEGIN
       PERFORM alkstore._record_admitted(alkstore._shared_name(base), moment, shared_held, picked, shared_row);
     END IF;
     IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
-      UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[] WHERE l.ctid = ANY (limit_rows[:done]);
+      UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
+      WHERE l.ctid = ANY (limit_rows[:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
     END IF;
     RETURN QUERY
     WITH claimed AS (
@@ -1674,11 +1676,12 @@ BEGIN
       WHERE j.id = ANY (picked)
       RETURNING
         j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-        j.run_at, j.expires_at, j.created_at, false AS alone, j.serial_key, j.attempts - j.released AS counted_attempt,
+        j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+        j.attempts - j.released AS counted_attempt,
         shared_row IS NOT NULL OR of_prefix.per_s IS NOT NULL AND j.queue <> base AS limited, NULL::text AS stopped_by)
     SELECT * FROM claimed c ORDER BY array_position(picked, c.id);
     IF allowed <> shares THEN
-      RETURN NEXT alkstore._stop_row(base, 'limit');
+      RETURN QUERY SELECT * FROM alkstore._stop_row(base, 'limit');
     END IF;
   END IF;
 
@@ -1739,7 +1742,7 @@ BEGIN
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := alkstore._latest_receipt(base, alkstore._check_request(instance, request), moment);
     IF receipt.request >= request THEN
-      RETURN NEXT alkstore._stop_row(base, 'duplicate');
+      RETURN QUERY SELECT * FROM alkstore._stop_row(base, 'duplicate');
       RETURN;
     END IF;
   END IF;
@@ -1748,7 +1751,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN;
   ELSIF is_shared AND NOT alkstore._take_turn(base, may_block) THEN  -- before the lane, so that all workers use the same one
-    RETURN NEXT alkstore._stop_row(base, 'locked');
+    RETURN QUERY SELECT * FROM alkstore._stop_row(base, 'locked');
     RETURN;
   END IF;
   WHILE NOT pg_try_advisory_xact_lock(alkstore._lane_key(base, own_lane)) LOOP
@@ -1766,7 +1769,7 @@ BEGIN
   END IF;
 
   -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. One of these could use up a shared limit.
-  turn_size := CASE WHEN n - capacity >= 32 AND NOT is_shared THEN (n - capacity) / 8 ELSE 1 END;
+  turn_size := CASE WHEN n - capacity >= 32 AND NOT is_shared THEN (n - capacity) / 4 ELSE 1 END;
   LOOP
     wanted := n - taken;
     IF is_shared THEN
@@ -1824,7 +1827,7 @@ BEGIN
     delivered := '{}';
     FOR job IN
       SELECT * FROM alkstore._claim_shares(
-        base, worker_id, names[:k], shares, capacity - taken, idle AND taken = 0, taken + wanted > capacity, shared_row, shared_held)
+        base, worker_id, names[:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
     LOOP
       IF job.job_id IS NULL THEN
         reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
@@ -1878,7 +1881,7 @@ BEGIN
       reason := 'more';
     END IF;
     IF reason IS NOT NULL THEN
-      RETURN NEXT alkstore._stop_row(base, reason);
+      RETURN QUERY SELECT * FROM alkstore._stop_row(base, reason);
     END IF;
   END IF;
   IF taken > 0 OR must_save THEN
@@ -2481,13 +2484,15 @@ DECLARE
   name text;
   changed text[];
   counted bigint;
+  lane record;
 BEGIN
   deleted := 0::bigint;
   DELETE FROM alkstore._receipt r WHERE r.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._receipt l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
-  -- With the lane's lock, no claim_next waits for the row.
-  DELETE FROM alkstore._turn t WHERE CASE WHEN t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned])
-    THEN pg_try_advisory_xact_lock(alkstore._lane_key(t.queue, t.lane)) END;
+  FOR lane IN SELECT t.queue, t.lane AS number FROM alkstore._turn t WHERE t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned]) LOOP
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._lane_key(lane.queue, lane.number));  -- so that no claim_next waits for the row
+    DELETE FROM alkstore._turn t WHERE t.queue = lane.queue AND t.lane = lane.number;
+  END LOOP;
   DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
   PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);
@@ -5600,6 +5605,9 @@ DECLARE
   moment timestamptz := alkstore._now();
   name text;
   base text;
+  shared text;
+  has_overrides boolean;  -- some tenant of `base` has settings of its own
+  expiry timestamptz;
   kept_until timestamptz[];  -- NULL without history
   checked json[];
   candidates bigint[];  -- job_ids, with NULL where a job is listed again
@@ -5628,12 +5636,16 @@ BEGIN
       checked[n] := alkstore._check_value('result', results[n], 1048576);
     END IF;
   END LOOP;
-  IF alkstore._has_settings() THEN  -- a statement of its own, because Citus keeps the settings and the jobs on different nodes
-    kept_until := ARRAY(
-      SELECT moment + make_interval(secs => coalesce(
-        (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = u.queue),
-        (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = alkstore._base_queue(u.queue))))
-      FROM (SELECT unnest(queues)) u (queue));
+  IF alkstore._has_settings() THEN  -- not part of the next statement, because Citus keeps the settings and the jobs on different nodes
+    FOR n IN 1..cardinality(queues) LOOP
+      IF has_overrides OR alkstore._base_queue(queues[n]) IS DISTINCT FROM base THEN
+        base := alkstore._base_queue(queues[n]);
+        SELECT moment + make_interval(secs => alkstore._history_s(queues[n])),
+          EXISTS (SELECT FROM alkstore._queue_setting s WHERE s.queue >= base || '/tenant=' AND s.queue < base || '/tenant>')
+        INTO expiry, has_overrides;
+      END IF;
+      kept_until[n] := expiry;
+    END LOOP;
   END IF;
 
   -- An ID can repeat (core/sequences.sql). If it has a row in _status, ack_with_results replaces that.
@@ -5681,11 +5693,11 @@ BEGIN
   END IF;
   FOR n IN 1..coalesce(cardinality(freed), 0) LOOP
     CONTINUE WHEN freed[n] = name;
-    IF base = alkstore._shared_name(freed[n]) THEN  -- the base queue has been notified
+    IF shared = alkstore._shared_name(freed[n]) THEN  -- the base queue has been notified
       name := alkstore._wake(freed[n]);
     ELSE
       name := alkstore._wake_freed(freed[n]);
-      base := alkstore._shared_name(name);
+      shared := alkstore._shared_name(name);
     END IF;
   END LOOP;
   RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(answers);
@@ -8744,6 +8756,7 @@ DECLARE
   stop_at pg_catalog.timestamptz;
   timeout interval;
   handler_call pg_catalog.text;
+  name pg_catalog.text;
   job pg_catalog.record;
   started_at pg_catalog.timestamptz;
   is_idle boolean;
@@ -8799,10 +8812,25 @@ BEGIN
   LOOP
     is_idle := false;
     is_stopping := is_stopping OR clock_timestamp() >= stop_at;
-    SELECT NULL::bigint AS job_id INTO job;
+    SELECT NULL::bigint AS job_id, NULL::text AS stopped_by INTO job;
 
     IF NOT is_stopping THEN
-      SELECT * INTO job FROM alkstore.claim_next(queue, worker_id);
+      BEGIN
+        SELECT * INTO job FROM alkstore.claim_next(queue, worker_id);
+      EXCEPTION WHEN OTHERS THEN  -- one tenant may be the cause, so the error ends the call only if no other has a job
+        FOR name IN SELECT l.name FROM (SELECT queue UNION ALL SELECT alkstore.active_tenants(queue)) l (name) ORDER BY random() LOOP
+          CONTINUE WHEN name = queue || '/tenant=__alkstore_notices';
+          BEGIN
+            SELECT * INTO job FROM alkstore.claim_with_capacity(name, worker_id);
+          EXCEPTION WHEN OTHERS THEN
+            RAISE WARNING 'queue %: claim failed: %', quote_literal(name), SQLERRM;
+          END;
+          EXIT WHEN job.job_id IS NOT NULL;
+        END LOOP;
+        IF job.job_id IS NULL THEN
+          RAISE;
+        END IF;
+      END;
       COMMIT;  -- the attempt now counts, even if the handler ends the session
       SET LOCAL search_path = pg_catalog, pg_temp;
       is_idle := job.job_id IS NULL AND job.stopped_by IS DISTINCT FROM 'more';
@@ -12795,7 +12823,7 @@ REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint) FRO
 
 REVOKE ALL ON FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint) FROM PUBLIC;
 
-REVOKE ALL ON FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], capacity bigint, idle boolean, may_wait boolean, shared_row tid, shared_held bigint[]) FROM PUBLIC;
+REVOKE ALL ON FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], shares bigint[], wanted bigint, capacity bigint, idle boolean, shared_row tid, shared_held bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._claim_turns(base text, worker_id text, n bigint, capacity bigint, idle boolean, may_block boolean, instance text, request bigint) FROM PUBLIC;
 

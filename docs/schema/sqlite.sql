@@ -2447,7 +2447,7 @@ BEGIN
   INSERT INTO __alkstore_claim_shares
   SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, * FROM (
     WITH RECURSIVE start AS MATERIALIZED (
-      SELECT *, min((wanted - 1) / iif(NEW.n - NEW.capacity >= 32 AND jobs IS NULL, (NEW.n - NEW.capacity) / 8, 1) + 1, wanted) AS most FROM (
+      SELECT *, min((wanted - 1) / iif(NEW.n - NEW.capacity >= 32 AND jobs IS NULL, (NEW.n - NEW.capacity) / 4, 1) + 1, wanted) AS most FROM (
         SELECT min(NEW.n - (SELECT count(job_id) FROM __alkstore_gathered), coalesce(jobs, NEW.n)) AS wanted, jobs,
           coalesce(served, NEW.queue) AS origin, goal IS NULL AND searched_at IS NEW.now AS has_searched, recent
         FROM (SELECT (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS jobs) LEFT JOIN __alkstore_turn ON queue = NEW.queue)

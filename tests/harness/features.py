@@ -26,7 +26,7 @@ SKIP_IDS = "SELECT setval('alkstore._job_id_seq', 2000000000)"
 
 _DAY = 86400
 _LARGE = json.dumps("".join(map(str, range(1500))))  # stored outside the job's row
-_ALWAYS_EMPTY = {"alkstore_enqueue"}
+_ALWAYS_EMPTY = {"alkstore_enqueue", "__alkstore_gathered"}
 
 
 class _Database:
@@ -293,8 +293,14 @@ def _receipts(db: _Database) -> None:
     db.call("claim_with_capacity", **claim, instance="used", request=1)
 
 
+def _turns(db: _Database) -> None:
+    db.enqueue("used turns/tenant=a")
+    db.call("claim_next", queue="used turns", worker_id="used")
+
+
 _FEATURES = [
     ("0.1.0", _jobs),
+    ("0.23.0", _turns),
     ("0.1.0", _schedules),
     ("0.3.0", _keys_and_pauses),
     ("0.3.0", _streams),

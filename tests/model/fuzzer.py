@@ -82,7 +82,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "capacity": ("0", "1", "2147483647"),
     "instance": ("'i'", "'i'", "'__alkstore_i'"),
     "request": ("1", "2", "9223372036854775807"),
-    **dict.fromkeys(("idle", "peek"), ("true", "false")),
+    **dict.fromkeys(("idle", "peek", "prefetch_keys"), ("true", "false")),
     **dict.fromkeys(("handlers", "busy", "done", "retried", "failed"), ("0", "8", "2147483647")),
     **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # one syntax for each engine
     **dict.fromkeys(
@@ -162,6 +162,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "claim": ("queue", "worker_id", "n"),
     "claim_with_capacity": ("queue", *CAPACITY_CLAIM),
     "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM),
+    "claim_next": ("queue", *CAPACITY_CLAIM, "prefetch_keys"),
     "claim_job": ("queue", "job_id", "worker_id"),
     "end_claims": ("queue", "worker_id", "job_id", "attempt"),
     "recover_claims": ("queue", "worker_id", "job_id", "attempt", "except_ids"),
@@ -268,6 +269,7 @@ OPTIONAL = {
     "max_delay_s",
     "idle",
     "peek",
+    "prefetch_keys",
     "errors",
     "delays_s",
 }

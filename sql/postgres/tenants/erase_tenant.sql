@@ -288,13 +288,15 @@ DECLARE
   name text;
   changed text[];
   counted bigint;
+  lane record;
 BEGIN
   deleted := 0::bigint;
   DELETE FROM alkstore._receipt r WHERE r.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._receipt l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
-  -- With the lane's lock, no claim_next waits for the row.
-  DELETE FROM alkstore._turn t WHERE CASE WHEN t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned])
-    THEN pg_try_advisory_xact_lock(alkstore._lane_key(t.queue, t.lane)) END;
+  FOR lane IN SELECT t.queue, t.lane AS number FROM alkstore._turn t WHERE t.queue || suffix = ANY (t.recent || ARRAY[t.served, t.goal, t.scanned]) LOOP
+    CONTINUE WHEN NOT pg_try_advisory_xact_lock(alkstore._lane_key(lane.queue, lane.number));  -- so that no claim_next waits for the row
+    DELETE FROM alkstore._turn t WHERE t.queue = lane.queue AND t.lane = lane.number;
+  END LOOP;
   DELETE FROM alkstore._activity a WHERE a.ctid = ANY (ARRAY(
     SELECT l.ctid FROM alkstore._activity l WHERE alkstore._is_of_tenant(l.queue, suffix) LIMIT width FOR UPDATE SKIP LOCKED));
   PERFORM alkstore._resume_scan(s.name, s.older_than_s) FROM alkstore._deletion_scan s WHERE alkstore._is_of_tenant(s.queue, suffix);

@@ -297,7 +297,7 @@ def test_the_worker_reconnects_and_listens_again(store, webhooks, receiver, star
 def test_lost_requests_and_replies_cost_no_attempt(webhooks, receiver, start, proxy, worker_target):
     job_id = webhooks.enqueue("the payload", max_attempts=1)
     cuts = [
-        proxy.cut_request(b"claim_with_capacity"),
+        proxy.cut_request(b"claim_next"),
         proxy.cut_reply(b"the payload"),  # of the claim
         proxy.cut_reply(b"the payload"),  # of find_claims
         proxy.cut_reply(b"set_progress"),
@@ -361,7 +361,7 @@ def test_the_worker_runs_behind_pgbouncer_in_statement_mode(target, webhooks, re
 @on_postgres
 def test_a_missing_grant_or_a_bad_option_ends_the_worker(roles, start):
     for worker, message in [
-        (start(roles.create("producer")), "permission denied for function claim_with_capacity"),
+        (start(roles.create("producer")), "permission denied for function claim_next"),
         (start(concurrency=0), "Invalid concurrency 0"),
         (start(threads=2), "Unknown option threads"),
     ]:

@@ -39,7 +39,7 @@ TABLES = {
     "exist only with a live or dead job": "_keyed_job _batch",
     "stay, and are found by job ID": "_attempt _status _ended_batch _child",
     "stay, and the views combine all shards": "_activity _task_activity _backlog_sample",
-    "stay until they expire": "_receipt _deletion_scan",
+    "stay until they expire": "_receipt _deletion_scan _turn",
 }
 
 

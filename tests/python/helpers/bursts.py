@@ -78,7 +78,7 @@ def seed_calls() -> Iterator[str]:
         "enqueue('q', '0', delay_s => 900, expires_s => 9000)",
         "set_limit('a#/tenant=', 1)",
         "enqueue('a#/tenant=acme', '0', serial_key => '#')",
-        "claim('a#/tenant=acme', 'b#')",
+        "claim_next('a#', 'b#')",
         "pause('a#')",
         "acquire_lock('a#', 'b#', 9000)",
         "set_schedule('a#', 'c', 'a#', '0', '{2100-01-01}')",

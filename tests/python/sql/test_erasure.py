@@ -17,7 +17,7 @@ pytestmark = pytest.mark.slow
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 ACME = "q/tenant=acme"
 # These hold only a position, or are empty between calls.
-NOT_POPULATED = ("_sweep_mark", "_deletion_scan", "alkstore_enqueue")
+NOT_POPULATED = ("_sweep_mark", "_deletion_scan", "_turn", "alkstore_enqueue")
 # These hold only the names of base queues.
 BASE_ONLY = ("_task_activity", "_backlog_sample")
 

@@ -199,7 +199,7 @@ def test_a_burst_does_not_wait_for_a_shared_limit_that_holds_no_job(store, asked
 
 
 @pytest.mark.slow
-def test_a_listing_polls_only_a_few_held_tenants(store, asked):
+def test_held_tenants_do_not_cause_a_call_each(store, asked):
     queue = fill(store, "q", 100, 2)
     queue.set_limit(rate=1, per_s=3600, per_tenant=True)
     with serving(store, "q", concurrency=10) as served:
@@ -209,71 +209,34 @@ def test_a_listing_polls_only_a_few_held_tenants(store, asked):
         until(lambda: len(served) == 200)
 
 
-def test_held_tenants_are_polled_every_poll_interval(store, asked, monkeypatch):
-    monkeypatch.setattr(claimers, "_EARLY_POLLS", 0)
-    queue = fill(store, "q", 10, 2)
+def test_a_tenant_that_an_executor_pauses_gets_no_claim_and_holds_no_other(local):
+    state, asked = Simulation(local, ["q"]).state, []
+    state._record_listing(["q/tenant=a", "q/tenant=b"], time.monotonic())
+    session = SimpleNamespace(run_round=lambda work: asked.append(work) or ([], {}, {}))
+    for _ in range(2):
+        state.request(session, divide(5, 5, state.due({"q/tenant=a"}), 0), Round({}))
+    assert [(*work.wanted, *work.with_tenants) for work in asked] == [("q/tenant=b",), ("q",)]
+
+
+@pytest.mark.slow
+def test_a_busy_tenant_and_a_new_one_are_served_among_hundreds_of_held_ones(store):
+    queue = fill(store, "q", 450, 2)
     queue.set_limit(rate=1, per_s=3600, per_tenant=True)
-    with serving(store, "q", poll_s=0.2) as served:
-        until(lambda: len(served) == 10 and queues_asked_during(3, asked) < 10)
-        queue.set_limit(per_tenant=True)
-        until(lambda: len(served) == 20)
-
-
-def test_the_work_of_a_round_does_not_grow_with_the_due_or_waiting_tenants(local):
-    def steps(tenants):
-        state, events = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True), []
-        session = SimpleNamespace(run_round=lambda work: ([], {}, {}))
-        listed = [state._claimer(f"q/tenant={n}") for n in range(tenants)]
-        state._record_listing(listed, time.monotonic())
-        for claimer in listed[::2]:
-            state._postpone(claimer, time.monotonic() + 3600)
-
-        def trace(frame, event, argument):
-            events.append(event)
-            return trace
-
-        with state.subscribed(), ExitStack() as stack:
-            stack.callback(sys.settrace, sys.gettrace())
-            sys.settrace(trace)
-            for _ in range(20):
-                state.request(session, divide(10, 10, state.due(), 0), Round({}))
-                state.defer()
-                state.due_in_s()
-        return len(events)
-
-    assert steps(10_000) <= 1.1 * steps(1000)
-
-
-def test_a_locked_tenant_keeps_its_turn_under_a_shared_limit_unless_it_stays_locked(local):
-    state = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True)
-    first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
-    state._record_listing(listed, time.monotonic())
-    heads = []
-    for reason in ["shared_limit"] + ["locked"] * 10:
-        reply = ([], {first.queue: reason}, {})
-        state.request(SimpleNamespace(run_round=lambda _, r=reply: r), {first: (1, 1)}, Round({}))
-        heads.append(first.group.due[0])
-    assert heads == [first] * 10 + [second]
-
-
-def test_a_refused_tenant_that_an_executor_pauses_does_not_hold_the_others(local):
-    state = Claimers(local, ["q"], Wakeup(), "w", LONG_S, with_tenants=True)
-    first, second = listed = [state._claimer(f"q/tenant={n}") for n in range(2)]
-    state._record_listing(listed, time.monotonic())
-    reply = ([], {first.queue: "shared_limit"}, {})
-    state.request(SimpleNamespace(run_round=lambda _: reply), {first: (1, 1)}, Round({}))
-    assert state.rotation.upcoming(time.monotonic(), {first.queue}) == [second]
+    queue.tenant("busy").set_limit(concurrency=1)
+    with serving(store, "q", concurrency=20, poll_s=1) as served:
+        until(lambda: len(served) == 450)
+        queue.tenant("busy").enqueue_batch(range(200))
+        queue.tenant("new").enqueue(1)
+        until(lambda: len(served) == 651)
 
 
 class Simulation:
     """Rounds of 50 free handlers for endless backlogs, whose jobs all finish between rounds."""
 
-    def __init__(self, store, queues, tenants=0):
+    def __init__(self, store, queues):
         self.state = Claimers(store, queues, Wakeup(), "w", LONG_S, with_tenants=True)
         for claimer in self.state.by_queue.values():
             claimer.subscription = Mock()
-        listed = [self.state._claimer(f"q/tenant={n}") for n in range(tenants)]
-        self.state._record_listing(listed, time.monotonic())
 
     def run(self, rounds, limit):
         """Return the number of claims, and that of jobs by queue."""
@@ -293,9 +256,8 @@ class Simulation:
         return len(claims), jobs
 
 
-@pytest.mark.parametrize(("queues", "tenants"), [(["q"], 99), ([f"q{n}" for n in range(100)], 0)])
-def test_limited_queues_fill_a_round_and_follow_a_raised_limit(local, queues, tenants):
-    simulation = Simulation(local, queues, tenants)
+def test_limited_queues_fill_a_round_and_follow_a_raised_limit(local):
+    simulation = Simulation(local, [f"q{n}" for n in range(100)])
     for limit in (2, 6):
         simulation.run(200, limit)
         claims, jobs = simulation.run(200, limit)
@@ -316,13 +278,3 @@ def test_a_round_makes_no_call_for_each_queue_that_waits_for_its_turn(local):
         return events["call"]
 
     assert calls(500) < 250
-
-
-def test_an_exhausted_shared_limit_is_tested_with_one_claim_and_then_filled_at_once(local):
-    state = Simulation(local, ["q"], 30).state
-    tenant, now, offered = state._claimer("q/tenant=0"), time.monotonic(), []
-    for jobs in (10, 0, 0, 1):
-        tenant.group.record_claim(tenant, jobs, None if jobs else "shared_limit", now)
-        state.recheck(tenant.queue)
-        offered.append(len(state.due()))
-    assert offered[1:] == [11, 1, 11]

@@ -60,6 +60,11 @@ CASES = {
     "end_claims": ([JOBS, CLAIM], "end_claims('q', 'w')"),
     "recover_claims": ([JOBS, CLAIM], "recover_claims('q', 'w', except_ids => '{101}')"),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
+    "claim_next": ([JOBS, "enqueue('q/tenant=a', '0')"], "job_id FROM claim_next('q', 'w')"),
+    "ack_jobs": (
+        [HISTORY, JOBS, CLAIM],
+        "job_id FROM ack_jobs('{q}', '{101}', '{1}', '{7}') WHERE result = 'accepted'",
+    ),
     "ack_batch": ([HISTORY, JOBS, CLAIM], "ack_batch('q', '{101, 102}')"),
     "ack_with_results": (
         [HISTORY, JOBS, CLAIM],

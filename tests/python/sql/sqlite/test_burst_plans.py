@@ -54,13 +54,13 @@ QUERIES = {
     "active_tenants": "active_tenants WHERE queue = 'other'",
 }
 POSTGRES_ONLY = {
-    *("enqueue_batch", "publish_batch", "outbox_get_job"),
+    *("enqueue_batch", "publish_batch", "outbox_get_job", "ack_jobs"),
     *("wake_channel", "mute", "notify_default", "set_notify_default"),
 }
 NESTED_CALL = r"alkstore\.(\w+\(.*?\))"
 NUMBERS = {"job_id", "child_id", "attempt"}
 # These tables hold only the result of the latest call.
-RESULTS = {"__alkstore_claimed", "__alkstore_claim_stop"}
+RESULTS = {"__alkstore_claimed", "__alkstore_claim_stop", "__alkstore_gathered"}
 CALLS = [call for call in bursts.CALLS if call.partition("(")[0] not in POSTGRES_ONLY]
 CALLS.remove("ack_with_results('q', '{}', '{}', '{}')")  # a row cannot be an empty batch
 
