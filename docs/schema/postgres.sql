@@ -9846,8 +9846,8 @@ session has requested them.
 The channel is the queue name, or a prefix and a hash if the name is longer than 63 bytes. A notification only means
 that a claim may find a job, so keep polling at a long interval as well.
 
-For all tenants of a queue, pass `<queue>/tenant=`. The payload is then the name of a tenant''s queue, or empty if the
-worker should call `active_tenants`.
+For all tenants of a queue, pass `<queue>/tenant=`. The payload is then the name of a tenant''s queue, or empty if any
+tenant may have work.
 
 Example:
   SELECT alkstore.wake_channel(''emails'');';

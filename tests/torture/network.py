@@ -108,6 +108,7 @@ class Run:
             self.database.execute(RECORD_CLAIMS)
             store = stack.enter_context(alkstore.open(url, busy_timeout_s=300))
             store.queue("limited").set_limit(concurrency=LIMIT)
+            store.queue("limited").set_limit(concurrency=2, per_tenant=True)
             port = server.port
             if self.pooled:
                 port = stack.enter_context(pgbouncer.PgBouncer(port)).port
@@ -119,7 +120,7 @@ class Run:
                     activities.append(network.run)
                     self.start_worker(name, stack.enter_context(network.proxy).url(server.url))
                 for name in ("produce", "cancel_running_jobs", "cancel_long_job", "lock_queues"):
-                    caller = Caller(store, url, self.folder, *self.actor(name))
+                    caller = Caller(store, url, self.folder, not self.release, *self.actor(name))
                     activities.append(getattr(caller, name))
                 self.wait_until(lambda: len(list(self.folder.glob("*.ready"))) == len(WORKERS))
                 self.inject_faults(activities, seconds)
@@ -135,7 +136,9 @@ class Run:
 
     def start_worker(self, name: str, url: str) -> None:
         package = Path(alkstore.__file__).parents[1]
-        path = [releases.unpacked(self.release) if self.release else package, releases.ROOT]
+        # As in a rolling deploy, one worker still takes turns between tenants by itself.
+        release = self.release or ("0.21.1" if name == "twin1" else None)
+        path = [releases.unpacked(release) if release else package, releases.ROOT]
         with (self.folder / f"{name}.log").open("w") as log:
             self.workers[name] = subprocess.Popen(
                 [sys.executable, "-m", "tests.torture.network_worker", name, url, self.folder],

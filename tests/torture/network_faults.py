@@ -131,9 +131,10 @@ class Caller(Actor):
 
     _gates = itertools.count(1)
 
-    def __init__(self, store: Any, url: str, folder: Path, *actor: Any) -> None:
+    def __init__(self, store: Any, url: str, folder: Path, has_tenants: bool, *actor: Any) -> None:
         super().__init__(*actor)
         self.store, self.url, self.folder = store, url, folder
+        self.has_tenants = has_tenants
 
     def queue(self, name: str) -> Any:
         if name == OUTBOX:
@@ -144,7 +145,7 @@ class Caller(Actor):
         sleep_s = options.pop("sleep_s", self.rng.choice((0, 0, 0.01, 0.05, 0.2)))
         payload = {"plan": plan, "sleep_s": sleep_s, "gate": options.pop("gate", None)}
         # With many attempts, no job has to run alone, which would pause its worker.
-        options.setdefault("max_attempts", 1 if queue == "once" else 50)
+        options.setdefault("max_attempts", 1 if queue.startswith("once") else 50)
         with self.journal.call("enqueue", queue=queue) as outcome:
             outcome["result"] = self.queue(queue).enqueue(payload, **options)
         return int(outcome["result"])
@@ -153,6 +154,9 @@ class Caller(Actor):
         while not self.stop.wait(0.25):
             for queue in ("once", "limited", OUTBOX, *["ordinary"] * self.rng.choice((1, 3, 20))):
                 self.enqueue(queue, self.rng.choice(PLANS))
+            for _ in range(self.rng.choice((1, 4)) if self.has_tenants else 0):
+                base = self.rng.choice(("once", "limited", "ordinary"))
+                self.enqueue(f"{base}/tenant={self.rng.randrange(4)}", self.rng.choice(PLANS))
             self.enqueue("serial", self.rng.choice(PLANS), serial_key=f"k{self.rng.randrange(20)}")
             self.enqueue(self.rng.choice(list(WORKERS)), [], max_attempts=1)
 

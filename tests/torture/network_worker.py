@@ -147,6 +147,8 @@ def main(name: str, url: str, folder: Path) -> None:
     threading.Thread(target=probe, args=(url, handlers.journal), daemon=True).start()
     handler: Any = handlers.in_thread
     queues: list[Any] = [name, *SHARED_QUEUES]
+    if "tenants" in signature(alkstore.Worker).parameters:
+        options = options | {"tenants": True}
     if name == "coroutines":
         handler = handlers.in_coroutine
         queues.append(LONG_QUEUE)

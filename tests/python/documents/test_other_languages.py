@@ -53,11 +53,11 @@ def claims(jobs: str) -> list[tuple[int, int]]:
 def test_a_worker_settles_and_then_claims(run: Run, store: Store, engine: str) -> None:
     if engine == "postgres":
         assert run(POSTGRES) == [
-            (1, 1, "accepted", None, None, None),
-            (2, 1, "accepted", None, None, None),
-            (3, 1, None, 3, False, None),
-            (4, 1, None, 4, False, None),
-            (None, None, None, None, None, "capacity"),
+            (1, 1, "accepted", None, None, None, None),
+            (2, 1, "accepted", None, None, None, None),
+            (3, 1, None, 3, False, None, "webhooks"),
+            (4, 1, None, 4, False, None, "webhooks"),
+            (None, None, None, None, None, "capacity", "webhooks"),
         ]
     else:
         *accepted, (jobs, stopped_by) = run(SQLITE)
@@ -70,8 +70,8 @@ def test_a_worker_settles_and_then_claims(run: Run, store: Store, engine: str) -
 def test_a_worker_recovers_from_a_lost_reply(run: Run, engine: str) -> None:
     if engine == "postgres":
         run(POSTGRES)
-        assert run(POSTGRES_RECOVERY) == [(3, 1, 3, False), (4, 1, 4, False)]
-        results = [result or stopped_by for _, _, result, _, _, stopped_by in run(POSTGRES)]
+        assert run(POSTGRES_RECOVERY) == [(n, 1, n, False, "webhooks") for n in (3, 4)]
+        results = [result or stopped_by for _, _, result, _, _, stopped_by, _ in run(POSTGRES)]
         assert results == ["rejected", "rejected", "duplicate"]
     else:
         run(SQLITE)
@@ -83,7 +83,7 @@ def test_a_worker_recovers_from_a_lost_reply(run: Run, engine: str) -> None:
 def test_a_request_that_arrives_after_the_recovery_gets_no_jobs(run: Run, engine: str) -> None:
     if engine == "postgres":
         assert run(POSTGRES_RECOVERY) == []
-        assert run(POSTGRES)[2:] == [(None, None, None, None, None, "duplicate")]
+        assert run(POSTGRES)[2:] == [(None, None, None, None, None, "duplicate", "webhooks")]
     else:
         assert run(SQLITE_RECOVERY) == [("[]",)]
         assert run(SQLITE)[2:] == [("[]", "duplicate")]
@@ -93,4 +93,4 @@ def test_the_table_has_every_result_and_reason_of_the_contract() -> None:
     tables = clauses()["settle-batch"].text + clauses()["claim-capacity"].text
     values = re.findall(r"^\| (?!`stopped_by`)(`\w+`|NULL) \|", tables, re.MULTILINE)
     [table] = [block for block in PAGE.split("\n\n") if "| `accepted` |" in block]
-    assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", table, re.MULTILINE) == values
+    assert re.findall(r"^\|[^|]*\| (`\w+`|NULL) \|", table, re.MULTILINE) == [*values, "`more`"]

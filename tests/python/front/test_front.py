@@ -639,10 +639,13 @@ def test_a_role_on_a_router_of_0_9_0_can_keep_calendars(
     databases.drop(name)
 
 
-def test_a_router_of_0_20_0_keeps_its_placement(shards: list[str], empty_pg_url: str) -> None:
+def test_a_router_of_0_20_0_keeps_its_placement(shards, databases, empty_pg_url):
+    old_shard = databases.url(name := databases.create())
+    rows(old_shard, releases.installer("0.20.0", "postgres"))
     front.configure_shards(empty_pg_url, shards)
     generator = releases.unpacked("0.20.0") / "alkstore/sql/postgres/front.sql"
-    front.psql(empty_pg_url, front.psql(shards[0], f"\\i '{generator}'"))
+    front.psql(empty_pg_url, front.psql(old_shard, f"\\i '{generator}'"))
+    databases.drop(name)
     spread = "SELECT alkstore_front.spread_tenants('b')"
     routes = """
         SELECT alkstore_front.queue_shard(base || '/tenant=' || i)

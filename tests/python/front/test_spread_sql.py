@@ -267,6 +267,51 @@ def test_the_other_tenants_run_while_a_shard_is_down(
         assert select("workers, done, took FROM activity") == [(1, 2, [2])]
 
 
+def test_claim_next_and_ack_jobs_cover_all_shards(select):
+    select(f"{SPREAD}, enqueue_batch('{NEAR}', '[1, 2]'), enqueue_batch('{FAR}', '[3, 4]')")
+    claimed = []
+    for request in (1, 2):
+        jobs = select(f"queue, job_id FROM claim_next('b', 'w', 9, 9, true, 'i', {request})")
+        assert select(f"queue, job_id FROM find_claims('b', 'i', {request})") == jobs
+        claimed += jobs
+    assert select("* FROM claim_next('b', 'w')") == []
+    queues, ids = map(list, zip(*claimed[::2], *claimed[1::2], strict=True))
+    acks = select(f"job_id, result FROM ack_jobs(ARRAY{queues}, ARRAY{ids}, ARRAY[1, 2, 1, 1])")
+    assert acks == [*zip(ids, ["accepted", "rejected", "accepted", "accepted"], strict=True)]
+    assert select("job_id FROM jobs") == [(ids[1],)]
+    with pytest.raises(psycopg.Error, match="invalid_option"):
+        select(f"ack_jobs(ARRAY{queues}, ARRAY{ids}, ARRAY[1])")
+
+
+@pytest.mark.parametrize("down", [0, 1])
+def test_claim_next_skips_a_shard_that_is_down(select, shards, down):
+    select(f"{SPREAD}, enqueue('{NEAR}', '1'), enqueue('{FAR}', '1')")
+    claim = "queue FROM claim_next('b', 'w', 9)"
+    with outage(shards[down]):
+        assert (select(claim), select(claim)) == ([(TENANTS[1 - down],)], [])
+        with outage(shards[1 - down]), pytest.raises(ConnectionFailure):
+            select(claim)
+
+
+def test_claim_next_returns_to_the_shard_of_a_job_that_must_run_alone(pg_url, select):
+    clock = Clock(pg_url)
+    select(f"{SPREAD}, enqueue('{FAR}', '1', max_attempts => 2, visibility_timeout_s => 1)")
+    select("claim_next('b', 'w')")
+    clock.advance(2)
+    for _ in range(10):
+        assert select("stopped_by FROM claim_next('b', 'w', idle => false)") == [("alone",)]
+        select(f"enqueue('{NEAR}', '1')")
+    assert select("queue, alone FROM claim_next('b', 'w', 9)") == [(FAR, True)]
+
+
+def test_claim_next_does_not_deliver_the_job_of_a_misplaced_tenant(select, shards):
+    select(SPREAD)
+    rows(shards[0], f"SELECT alkstore.enqueue('{FAR}', '1')")
+    assert select("job_id, stopped_by FROM claim_next('b', 'w')") == [(None, "more")]
+    assert select("* FROM claim_next('b', 'w')") == []
+    assert rows(shards[0], "SELECT attempts - released FROM alkstore._job") == [(0,)]
+
+
 def test_a_shard_that_timed_out_is_skipped_for_a_while(select: Select, shards: list[str]) -> None:
     select(f"{SPREAD}, enqueue('{NEAR}', '1'), enqueue('{FAR}', '1')")
     slow_failure = """

@@ -18,5 +18,5 @@ step b_ack { SELECT result FROM alkstore.ack_jobs(ARRAY['q/tenant=b', 'q/tenant=
 
 permutation a_begin a_claim b_one b_one b_one a_commit
 permutation a_limit a_claim a_claim a_begin a_claim b_all a_commit b_all
-permutation a_share a_begin a_claim b_one b_all a_commit
+permutation a_share a_begin a_claim b_one a_commit b_all
 permutation a_claim a_claim a_begin a_ack b_ack a_commit
