@@ -3,7 +3,7 @@
     python -m bench command --engine postgres    # under a minute for each engine
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
-Each worker is a real process that drains a backlog of empty tasks and logs to a file.
+Each worker is a real process that drains a backlog of tasks and logs to a file.
 Start-up is not measured. A run of all rows on both engines rewrites the summary in
 docs/performance.md.
 """
@@ -50,6 +50,7 @@ CASES = {
     "quiet": Case("`--log-level warning`", f"{COMMAND} --log-level warning", 15_000),
     "threads": Case("`--concurrency 10`", f"{COMMAND} --concurrency 10", 7000),
     "processes": Case("`--processes 1`", f"{COMMAND} --processes 1", 1500),
+    "5ms": Case("Tasks that wait for 5 ms", COMMAND, 400, task="wait"),
     "tenants": Case("100 tenants, limits and history", COMMAND, 600, tenants=100),
     "features": Case("The same with a result", COMMAND, 1000, tenants=100, task="result"),
     "features-50": Case(

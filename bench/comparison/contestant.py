@@ -162,6 +162,12 @@ class Contestant:
         yield metrics.CPU, work.cpu_us
         yield metrics.MEMORY, work.memory_mb
 
+    def short_tasks(self) -> Measurements:
+        if "waiting" in self.peer.workloads:
+            work = self._work(self._copy(self._backlog), "short")
+            yield metrics.SHORT_RATE, work.rate
+            yield metrics.SHORT_CPU, work.cpu_us
+
     def distant_enqueue(self) -> Measurements:
         if isinstance(self._database, Sqlite):
             return
@@ -233,6 +239,16 @@ class Contestant:
                 raise PeerError(f"a job did not run within {WORKER_TIMEOUT_S} s")
             yield metrics.WAKE_UP, 1000 * median(worker.request("latencies")[-samples:])
 
+    def durable_wake_up(self) -> Measurements:
+        """Compare with a Redis that flushes every write, as PostgreSQL flushes every commit."""
+        with ExitStack() as stack:
+            if isinstance(self._database, Redis):
+                stack.enter_context(self._database.flushing_every_write())
+            elif (self.peer.package, self.peer.engine) != ("alkstore", "PostgreSQL"):
+                return
+            [(_, latency_ms)] = self.wake_up()
+        yield metrics.DURABLE_WAKE_UP, latency_ms
+
     def django_tasks(self) -> Measurements:
         """The first tasks are skipped, because they run beside the worker's startup."""
         if self.peer.django:
@@ -246,6 +262,7 @@ Exercise = Callable[[Contestant], Measurements]
 EXERCISES: list[Exercise] = [
     Contestant.enqueue,
     Contestant.throughput,
+    Contestant.short_tasks,
     Contestant.claimed_jobs,
     Contestant.two_workers,
     Contestant.many_queues,
@@ -253,6 +270,7 @@ EXERCISES: list[Exercise] = [
     Contestant.held_snapshot,
     Contestant.large_backlog,
     Contestant.wake_up,
+    Contestant.durable_wake_up,
     Contestant.distant_enqueue,
     Contestant.distant_worker,
     Contestant.django_tasks,

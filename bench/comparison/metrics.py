@@ -18,6 +18,9 @@ BATCH = Metric("bulk enqueue", "jobs/s")
 THROUGHPUT = Metric("throughput", "jobs/s")
 WAKE_UP = Metric("wake-up latency", "ms", lower_is_better=True)
 CPU = Metric("CPU time per job", "µs", lower_is_better=True)
+DURABLE_WAKE_UP = Metric("wake-up latency at equal durability", "ms", lower_is_better=True)
+SHORT_RATE = Metric("5 ms tasks", "jobs/s")
+SHORT_CPU = Metric("CPU time per 5 ms task", "µs", lower_is_better=True)
 TWO_WORKERS = Metric("two worker processes", "jobs/s")
 QUEUES = Metric("20 queues", "jobs/s")
 RETRIES = Metric("10% retried", "jobs/s")
@@ -31,11 +34,12 @@ DJANGO_THROUGHPUT = Metric("Django throughput", "tasks/s")
 DJANGO_CPU = Metric("CPU time per Django task", "µs", lower_is_better=True)
 CLAIMED = Metric("measured peak", "jobs")
 
-BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, CPU, MEMORY]
+BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, DURABLE_WAKE_UP, CPU, MEMORY]
+SHORT = [SHORT_RATE, SHORT_CPU]
 WORKLOADS = [TWO_WORKERS, QUEUES, RETRIES, SNAPSHOT, BACKLOG]
 NETWORK = [DISTANT_ENQUEUE, DISTANT_WORKER]
 DJANGO = [DJANGO_ENQUEUE, DJANGO_THROUGHPUT, DJANGO_CPU]
-GROUPS = [BASICS, WORKLOADS, NETWORK, DJANGO]
+GROUPS = [BASICS, SHORT, WORKLOADS, NETWORK, DJANGO]
 RANKED = [metric for group in GROUPS for metric in group]
 
 Results = dict[Metric, dict[Peer, dict[int, float]]]  # of one engine, by round

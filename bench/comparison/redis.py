@@ -48,6 +48,14 @@ class Redis:
     def vacuum(self, name: str) -> None:
         pass  # Redis keeps no old versions
 
+    @contextmanager
+    def flushing_every_write(self) -> Iterator[None]:
+        self._call(0, "CONFIG", "SET", "appendfsync", "always")
+        try:
+            yield
+        finally:
+            self._call(0, "CONFIG", "SET", "appendfsync", "everysec")
+
     def cpu_s(self) -> float:
         return process_cpu_s(Path(f"/proc/{self._pid}"))
 

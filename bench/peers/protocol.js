@@ -5,7 +5,7 @@ const { setTimeout } = require("node:timers/promises");
 const [URL, WORKLOAD] = process.argv.slice(2);
 const QUEUES = WORKLOAD === "queues" ? Array.from({ length: 20 }, (_, n) => `q${n}`) : ["q"];
 const BATCH = 100;
-const [WAIT_S, HANDLERS] = WORKLOAD === "waiting" ? [0.05, 50] : [0, 0];
+const [WAIT_S, HANDLERS] = { waiting: [0.05, 50], short: [0.005, 10] }[WORKLOAD] ?? [0, 0];
 const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic()
 const sleep = (seconds) => seconds > 0 && setTimeout(Math.ceil(seconds * 1000));
 

@@ -38,7 +38,8 @@ QUEUES = [f"q{number}" for number in range(20)] if WORKLOAD == "queues" else ["q
 BATCH = 100
 PAYLOAD = {"at": 0}
 RETRY_DELAY_S = 3600
-WAIT_S, HANDLERS = (latency.JOB_S, latency.HANDLERS) if WORKLOAD == "waiting" else (0, 0)
+WAITS = {"waiting": (latency.JOB_S, latency.HANDLERS), "short": (0.005, 10)}
+WAIT_S, HANDLERS = WAITS.get(WORKLOAD, (0, 0))
 
 
 async def call(function: Callable[..., Any], *arguments: object) -> Any:

@@ -1,6 +1,7 @@
 """The app of `python -m bench command`."""
 
 import os
+import time
 
 from alkstore.tasks import App
 from bench.programs.command_marks import count_task
@@ -15,6 +16,12 @@ if shared_limit := os.environ.get("BENCH_SHARED_LIMIT"):
 
 @app.task(name="job")
 def job(at: float) -> None:
+    count_task()
+
+
+@app.task(name="wait")
+def wait(at: float) -> None:
+    time.sleep(0.005)
     count_task()
 
 
