@@ -9570,7 +9570,7 @@ BEGIN
       budget := budget - cardinality(page) + cardinality(checked.names);
     END IF;
     IF cardinality(names) > n THEN
-      names := names[:n];
+      names := names[1:n];
       last := names[n];
       is_whole := false;
     END IF;
@@ -9632,7 +9632,7 @@ BEGIN
     IF FOUND THEN
       FOR i IN 1..cardinality(together) LOOP  -- before the snapshot in which their limits are read
         CONTINUE WHEN pg_try_advisory_xact_lock(@alkstore@._limit_key(together[i]));
-        together := together[:i - 1];
+        together := together[1:i - 1];
         EXIT;
       END LOOP;
     END IF;
@@ -9654,7 +9654,7 @@ BEGIN
         helds[done] := free.held::text;
       END IF;
     END LOOP;
-    together := together[:done];
+    together := together[1:done];
     done := 0;
   END IF;
 
@@ -9671,7 +9671,7 @@ BEGIN
       ORDER BY -j.priority, j.run_at, j.id
       LIMIT CASE WHEN EXISTS (SELECT 1 FROM @alkstore@._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0) THEN 0 ELSE u.n END
       FOR NO KEY UPDATE SKIP LOCKED) AS ids
-    FROM (SELECT unnest(together), unnest(allowed[:cardinality(together)])) u (name, n)
+    FROM (SELECT unnest(together), unnest(allowed[1:cardinality(together)])) u (name, n)
   LOOP
     EXIT WHEN t.ids = '{}' OR 0 >= ANY (t.ids);
     done := done + 1;
@@ -9698,7 +9698,7 @@ BEGIN
     END IF;
     IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
       UPDATE @alkstore@._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
-      WHERE l.ctid = ANY (limit_rows[:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+      WHERE l.ctid = ANY (limit_rows[1:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
     END IF;
     RETURN QUERY
     WITH claimed AS (
@@ -9867,7 +9867,7 @@ BEGIN
     delivered := '{}';
     FOR job IN
       SELECT * FROM @alkstore@._claim_shares(
-        base, worker_id, names[:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
+        base, worker_id, names[1:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
     LOOP
       IF job.job_id IS NULL THEN
         reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
@@ -9913,7 +9913,7 @@ BEGIN
         names[i] := NULL;
       END IF;
     END LOOP;
-    names := array_remove(names[last + 1:] || names[:last], NULL);
+    names := array_remove(names[last + 1:] || names[1:last], NULL);
   END LOOP;
 
   IF taken < n THEN
@@ -12124,12 +12124,18 @@ work AS MATERIALIZED (
   SELECT
     j.queue, split_part(j.queue, '/tenant=', 1) AS base, CASE j.condition WHEN 'lapsed' THEN j.worker_id END AS lost_worker,
     CASE j.condition WHEN 'processing' THEN j.worker_id END AS busy_worker,
-    count(*) FILTER (WHERE j.condition IN ('ready', 'lapsed')) AS claimable,
-    -- A job can be enqueued with a run_at far in the past, so its wait starts no earlier than created_at.
-    min(CASE j.condition WHEN 'ready' THEN greatest(j.run_at, j.created_at) WHEN 'lapsed' THEN j.claim_expires_at END) AS since,
-    count(*) FILTER (WHERE j.condition = 'processing') AS processing,
-    count(*) FILTER (WHERE j.condition = 'expired') AS expired, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id
-  FROM @alkstore@.jobs j WHERE j.state <> 'dead' GROUP BY 1, 3, 4
+    sum(j.jobs * (j.condition IN ('ready', 'lapsed'))::int)::bigint AS claimable,
+    min(j.since) FILTER (WHERE j.condition IN ('ready', 'lapsed')) AS since,
+    sum(j.jobs * (j.condition = 'processing')::int)::bigint AS processing,
+    sum(j.jobs * (j.condition = 'expired')::int)::bigint AS expired, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id
+  FROM (
+    -- Grouping twice compares the conditions once for each group instead of each job.
+    SELECT
+      j.queue, j.condition, j.worker_id, count(*) AS jobs, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id,
+      -- A job can be enqueued with a run_at far in the past, so its wait starts no earlier than created_at.
+      min(coalesce(j.claim_expires_at, greatest(j.run_at, j.created_at))) AS since
+    FROM @alkstore@.jobs j WHERE j.state <> 'dead' GROUP BY 1, 2, 3) j
+  GROUP BY 1, 3, 4
 ),
 live AS (
   SELECT

@@ -1595,7 +1595,7 @@ BEGIN
     IF FOUND THEN
       FOR i IN 1..cardinality(together) LOOP  -- before the snapshot in which their limits are read
         CONTINUE WHEN pg_try_advisory_xact_lock(alkstore._limit_key(together[i]));
-        together := together[:i - 1];
+        together := together[1:i - 1];
         EXIT;
       END LOOP;
     END IF;
@@ -1617,7 +1617,7 @@ BEGIN
         helds[done] := free.held::text;
       END IF;
     END LOOP;
-    together := together[:done];
+    together := together[1:done];
     done := 0;
   END IF;
 
@@ -1634,7 +1634,7 @@ BEGIN
       ORDER BY -j.priority, j.run_at, j.id
       LIMIT CASE WHEN EXISTS (SELECT 1 FROM alkstore._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0) THEN 0 ELSE u.n END
       FOR NO KEY UPDATE SKIP LOCKED) AS ids
-    FROM (SELECT unnest(together), unnest(allowed[:cardinality(together)])) u (name, n)
+    FROM (SELECT unnest(together), unnest(allowed[1:cardinality(together)])) u (name, n)
   LOOP
     EXIT WHEN t.ids = '{}' OR 0 >= ANY (t.ids);
     done := done + 1;
@@ -1661,7 +1661,7 @@ BEGIN
     END IF;
     IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
       UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
-      WHERE l.ctid = ANY (limit_rows[:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+      WHERE l.ctid = ANY (limit_rows[1:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
     END IF;
     RETURN QUERY
     WITH claimed AS (
@@ -1827,7 +1827,7 @@ BEGIN
     delivered := '{}';
     FOR job IN
       SELECT * FROM alkstore._claim_shares(
-        base, worker_id, names[:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
+        base, worker_id, names[1:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
     LOOP
       IF job.job_id IS NULL THEN
         reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
@@ -1873,7 +1873,7 @@ BEGIN
         names[i] := NULL;
       END IF;
     END LOOP;
-    names := array_remove(names[last + 1:] || names[:last], NULL);
+    names := array_remove(names[last + 1:] || names[1:last], NULL);
   END LOOP;
 
   IF taken < n THEN
@@ -3429,7 +3429,7 @@ BEGIN
       budget := budget - cardinality(page) + cardinality(checked.names);
     END IF;
     IF cardinality(names) > n THEN
-      names := names[:n];
+      names := names[1:n];
       last := names[n];
       is_whole := false;
     END IF;
@@ -10838,19 +10838,22 @@ CREATE VIEW alkstore._doctor_queues AS
                     WHEN 'processing'::text THEN worker_id
                     ELSE NULL::text
                 END AS busy_worker,
-            count(*) FILTER (WHERE (condition = ANY (ARRAY['ready'::text, 'lapsed'::text]))) AS claimable,
-            min(
-                CASE condition
-                    WHEN 'ready'::text THEN GREATEST(run_at, created_at)
-                    WHEN 'lapsed'::text THEN claim_expires_at
-                    ELSE NULL::timestamp with time zone
-                END) AS since,
-            count(*) FILTER (WHERE (condition = 'processing'::text)) AS processing,
-            count(*) FILTER (WHERE (condition = 'expired'::text)) AS expired,
+            (sum((jobs * ((condition = ANY (ARRAY['ready'::text, 'lapsed'::text])))::integer)))::bigint AS claimable,
+            min(since) FILTER (WHERE (condition = ANY (ARRAY['ready'::text, 'lapsed'::text]))) AS since,
+            (sum((jobs * ((condition = 'processing'::text))::integer)))::bigint AS processing,
+            (sum((jobs * ((condition = 'expired'::text))::integer)))::bigint AS expired,
             min(expires_at) AS expires_at,
             max(job_id) AS job_id
-           FROM alkstore.jobs j
-          WHERE (state <> 'dead'::text)
+           FROM ( SELECT j_1.queue,
+                    j_1.condition,
+                    j_1.worker_id,
+                    count(*) AS jobs,
+                    min(j_1.expires_at) AS expires_at,
+                    max(j_1.job_id) AS job_id,
+                    min(COALESCE(j_1.claim_expires_at, GREATEST(j_1.run_at, j_1.created_at))) AS since
+                   FROM alkstore.jobs j_1
+                  WHERE (j_1.state <> 'dead'::text)
+                  GROUP BY j_1.queue, j_1.condition, j_1.worker_id) j
           GROUP BY queue,
                 CASE condition
                     WHEN 'lapsed'::text THEN worker_id

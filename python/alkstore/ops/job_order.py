@@ -109,6 +109,7 @@ class JobOrder:
         condition = "dead" if filter.has_period else filter.condition
         self._live = _live_stages(condition, views)
         self._stages = [*self._live]
+        self._empty: dict[str, set[str]] = {}  # the views in which the current queue has no job
         if condition in (None, "live", "waiting") and has_batches(views):
             self._stages.append(_PARENTS)
         if condition in (None, "dead"):
@@ -262,6 +263,11 @@ class JobOrder:
         return self._compare(time, "<=", last), position._replace(key=(last,))
 
     def _next_stage(self, position: Position) -> Position | None:
+        empty = self._empty.get(position.queue, ())
+        for stage in self._live[position.stage + 1 :]:
+            if stage.view not in empty:
+                break
+            position = position._replace(stage=position.stage + 1)
         if position.stage + 1 == len(self._live):
             return self._next_queue(position.as_of, position.queue)
         if position.stage + 1 < len(self._stages):
@@ -270,6 +276,7 @@ class JobOrder:
 
     def _next_queue(self, as_of: int, previous: str) -> Position | None:
         """Return the start of the next queue's live jobs, or else that of the stage after them."""
+        indexes, firsts = {stage.view for stage in self._live}, None
         if not self._live:
             queue = None
         elif self._queue is not None and not previous:
@@ -281,14 +288,18 @@ class JobOrder:
             if self._queue is not None:
                 after = None if previous == self._queue else previous
                 later = self._views.in_tenants(self._queue, after=after)
-            queue = _first_queue(self._views, {stage.view for stage in self._live}, later)
+            firsts = _first_queues(self._views, indexes, later)
+            queue = next(iter(firsts.values()), None)
         if queue is None:
             rest = Position(as_of, self._queue or "", len(self._live), key=self._start)
             return rest if rest.stage < len(self._stages) else None
-        start = Position(as_of, queue, 0)
+        firsts = firsts or _first_queues(self._views, indexes, self._compare("queue", "=", queue))
+        # Claims move overdue jobs into the ready index, so that one is always read.
+        empty = {view for view in indexes - {"claim"} if firsts.get(view) != queue}
+        start, self._empty = Position(as_of, queue, 0), {queue: empty}
         if any(stage.view == "claim" for stage in self._live):
             overdue = f"alkstore._jobs_by_due WHERE {self._range(self._live[0], start)}"
-            if not self._has_more(overdue, _MAX_MERGED):
+            if "due" in empty or not self._has_more(overdue, _MAX_MERGED):
                 return start._replace(stage=1, merged=True)
         return start
 
@@ -343,15 +354,19 @@ def has_tenants(views: Views, queue: str) -> bool:
 
 def _first_queue(views: Views, indexes: Iterable[str], where: str) -> str | None:
     """Return the first queue in these _jobs_by_* views that meets an SQL condition."""
+    return next(iter(_first_queues(views, indexes, where).values()), None)
+
+
+def _first_queues(views: Views, indexes: Iterable[str], where: str) -> dict[str, str]:
+    """Return the first such queue of each view that has one, in the order of the queues."""
     if where == "FALSE":
-        return None
+        return {}
     firsts = " UNION ALL ".join(
-        f"""SELECT * FROM (
+        f"""SELECT '{view}', queue FROM (
               SELECT queue FROM alkstore._jobs_by_{view} WHERE {where} ORDER BY queue LIMIT 1) f"""
         for view in sorted(indexes)
     )
-    [(queue,)] = views.rows(f"SELECT min(queue) FROM ({firsts}) firsts", ())
-    return None if queue is None else str(queue)
+    return dict(views.rows(f"{firsts} ORDER BY 2", ()))
 
 
 def fits(column: str, value: object) -> bool:

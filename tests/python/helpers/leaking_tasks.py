@@ -7,9 +7,11 @@ from alkstore.worker.handlers import HandlerLookup, Route
 
 
 def write(job):
-    gc.disable()  # an idle worker allocates too little to start a collection
+    gc.set_threshold(0)  # an idle worker allocates too little to start a collection
     connection = sqlite3.connect(job.payload["path"])
     connection.execute("INSERT INTO account VALUES (1)")
+    if job.payload.get("is_old"):
+        gc.collect(1)
     if job.payload["raises"]:
         raise ValueError("before the commit")
 

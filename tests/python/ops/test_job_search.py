@@ -2,6 +2,7 @@
 
 import itertools
 import json
+from unittest.mock import Mock
 
 import psycopg
 import pytest
@@ -246,3 +247,17 @@ def test_a_debounced_job_that_expires_while_it_waits_is_listed_once(store, views
     assert ids(views, condition="expired") == [expired]
     counts = count_jobs(views, "q")
     assert (counts["waiting"], counts["expired"]) == ((1, True), (1, True))
+
+
+def test_a_list_takes_three_queries_for_each_queue_with_ready_jobs(store, views, monkeypatch):
+    counts = []
+    for name in ("rows", "search_step"):
+        monkeypatch.setattr(views, name, Mock(wraps=getattr(views, name)))
+    for queues in ("a", "b", "cdefg"):
+        for name in queues:
+            store.queue(name).enqueue_batch(range(3))
+        views.rows.reset_mock()
+        find_jobs(views, JobFilter(), limit=50, time_limit_s=None)
+        counts.append(views.rows.call_count)
+    assert counts[2] - counts[1] == 5 * 3
+    assert views.search_step.call_count <= len(counts)

@@ -132,8 +132,24 @@ class Server(TransactionTestCase):
                 assert Note.objects.using("same").count() == number + 1
             self.disconnect_all()
 
+    def test_a_busy_connection_is_checked_again_only_if_the_server_has_closed_it(self):
+        notes.count()
+        connections_module._next_check_at.clear()
+        self.addCleanup(connections_module._next_check_at.clear)
+        with (
+            patch.object(connections_module, "_CHECK_INTERVAL_S", 600),
+            patch.object(connection, "is_usable", wraps=connection.is_usable) as check,
+        ):
+            for number in range(4):
+                with fresh_connections():
+                    if number == 3:
+                        self.disconnect_all()
+                    assert notes.count() == 0
+                assert check.call_count == 1 + (number == 3)
+
     def test_only_a_reused_connection_is_checked_and_only_once(self):
         connection.close()
+        connections_module._next_check_at.clear()
         with patch.object(connection, "is_usable", wraps=connection.is_usable) as check:
             for queries, checks in ((2, 0), (0, 0), (2, 1)):
                 with fresh_connections():
