@@ -21,6 +21,7 @@ BEGIN
     WHEN 'name' THEN RAISE(ABORT, 'AK001 invalid_name: name must be text of 1 to 255 bytes without NUL')
     WHEN 'owner' THEN RAISE(ABORT, 'AK001 invalid_name: owner must be text of 1 to 255 bytes without NUL')
     WHEN 'outbox' THEN RAISE(ABORT, 'AK001 invalid_name: outbox must be text of 1 to 237 bytes without NUL')
+    WHEN 'idempotency_key' THEN RAISE(ABORT, 'AK001 invalid_name: idempotency_key must be text of 1 to 255 bytes without NUL')
     WHEN 'unique_key' THEN RAISE(ABORT, 'AK001 invalid_name: unique_key must be text of 1 to 255 bytes without NUL')
     WHEN 'serial_key' THEN RAISE(ABORT, 'AK001 invalid_name: serial_key must be text of 1 to 255 bytes without NUL')
   END;
@@ -30,7 +31,7 @@ CREATE VIEW __alkstore_check_public_name(what, name) AS SELECT NULL, NULL WHERE 
 
 CREATE TRIGGER __alkstore_check_public_name_call INSTEAD OF INSERT ON __alkstore_check_public_name
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES (NEW.what, NEW.name);
+  INSERT INTO __alkstore_check_name VALUES (NEW.what, NEW.name);
   SELECT CASE NEW.what
     WHEN 'queue' THEN RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
     WHEN 'notice_queue' THEN RAISE(ABORT, 'AK001 invalid_name: notice_queue must not start with the reserved prefix __alkstore_')
@@ -62,6 +63,7 @@ BEGIN
     WHEN 'request' THEN RAISE(ABORT, 'AK003 invalid_option: request must be a whole number of at least 1')
     WHEN 'keep_s' THEN RAISE(ABORT, 'AK003 invalid_option: keep_s must be a whole number from 1 to 2147483647')
     WHEN 'max_delay_s' THEN RAISE(ABORT, 'AK003 invalid_option: max_delay_s must be a whole number from 0 to 2147483647')
+    WHEN 'idempotency_ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: idempotency_ttl_s must be a whole number from 1 to 2147483647')
     WHEN 'ttl_s' THEN RAISE(ABORT, 'AK003 invalid_option: ttl_s must be a whole number from 1 to 2147483647')
   END;
 END;
@@ -160,7 +162,7 @@ WHEN NEW.outbox IS NOT NULL OR typeof(NEW.queue) <> 'text' OR length(CAST(NEW.qu
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: give either queue or outbox, not both')
   WHERE NEW.queue IS NOT NULL AND NEW.outbox IS NOT NULL;
-  INSERT INTO __alkstore_check_public_name(what, name)
+  INSERT INTO __alkstore_check_public_name
   VALUES (iif(NEW.outbox IS NULL, 'queue', 'outbox'), coalesce(NEW.outbox, NEW.queue));
   SELECT RAISE(ABORT, 'AK001 invalid_name: outbox must be text of 1 to 237 bytes without NUL')
   WHERE length(CAST(NEW.outbox AS BLOB)) > 237;
@@ -269,8 +271,8 @@ CREATE TRIGGER __alkstore_check_keys_call INSTEAD OF INSERT ON __alkstore_check_
 WHEN coalesce(NEW.unique_key, NEW.serial_key) IS NOT NULL
 BEGIN
   -- An omitted key is replaced by a valid name, so that it passes.
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
   WHERE NEW.serial_key NOT GLOB 'debounce=*' AND NEW.timed IS NOT NULL;
 END;
@@ -305,8 +307,8 @@ CREATE VIEW alkstore_set_history(queue, keep_s) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_set_history_call INSTEAD OF INSERT ON alkstore_set_history
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE CAST(NEW.keep_s AS INTEGER) IS (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue);
   INSERT INTO __alkstore_queue_setting(queue, history_s) VALUES (NEW.queue, CAST(NEW.keep_s AS INTEGER))
   ON CONFLICT (queue) DO UPDATE SET history_s = excluded.history_s;
@@ -317,8 +319,8 @@ CREATE VIEW alkstore_set_dead_notice(queue, notice_queue) AS SELECT NULL, NULL W
 
 CREATE TRIGGER __alkstore_set_dead_notice_call INSTEAD OF INSERT ON alkstore_set_dead_notice
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
   SELECT RAISE(IGNORE) WHERE NEW.notice_queue IS (SELECT notice_queue FROM __alkstore_queue_setting WHERE queue = NEW.queue);
   INSERT INTO __alkstore_queue_setting(queue, notice_queue) VALUES (NEW.queue, NEW.notice_queue)
   ON CONFLICT (queue) DO UPDATE SET notice_queue = excluded.notice_queue;
@@ -380,7 +382,7 @@ CREATE VIEW alkstore_add_children(queue, job_id, child_queue, child_id) AS SELEC
 
 CREATE TRIGGER __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name)
+  INSERT INTO __alkstore_check_public_name
   VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
   SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: the batch has been cancelled')
@@ -573,7 +575,7 @@ CREATE VIEW alkstore_set_progress(queue, job_id, attempt, progress) AS SELECT NU
 
 CREATE TRIGGER __alkstore_set_progress_call INSTEAD OF INSERT ON alkstore_set_progress
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: the progress is larger than the limit of 8192 bytes')
   WHERE length(CAST(NEW.progress AS BLOB)) > 8192;
   INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
@@ -586,7 +588,7 @@ CREATE VIEW alkstore_set_result(queue, job_id, attempt, result, error) AS SELECT
 
 CREATE TRIGGER __alkstore_set_result_call INSTEAD OF INSERT ON alkstore_set_result
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: the result is larger than the limit of 1048576 bytes')
   WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
   INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
@@ -729,7 +731,7 @@ CREATE VIEW alkstore_pause(queue) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_pause_call INSTEAD OF INSERT ON alkstore_pause
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
   INSERT INTO __alkstore_paused_queue(queue) VALUES (NEW.queue);
 END;
@@ -738,7 +740,7 @@ CREATE VIEW alkstore_resume(queue) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_resume_call INSTEAD OF INSERT ON alkstore_resume
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
   DELETE FROM __alkstore_paused_queue WHERE queue = NEW.queue;
 END;
@@ -778,15 +780,15 @@ CREATE VIEW __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS S
 
 CREATE TRIGGER __alkstore_check_limit_call INSTEAD OF INSERT ON __alkstore_check_limit
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
   WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
   SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
   WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('concurrency', NEW.concurrency, 1, 1000);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('rate', NEW.rate, 1, 1000000);
+  INSERT INTO __alkstore_check_option VALUES ('concurrency', NEW.concurrency, 1, 1000);
+  INSERT INTO __alkstore_check_option VALUES ('rate', NEW.rate, 1, 1000000);
   SELECT RAISE(ABORT, 'AK003 invalid_option: per_s requires a rate') WHERE NEW.per_s IS NOT NULL AND NEW.rate IS NULL;
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('per_s', NEW.per_s, 1, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('per_s', NEW.per_s, 1, 2147483647);
 END;
 
 CREATE VIEW __alkstore_store_limit(queue, concurrency, rate, per_s, inherited) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -1017,7 +1019,7 @@ CREATE VIEW alkstore_claim(queue, worker_id, n, outbox) AS SELECT NULL, NULL, NU
 CREATE TRIGGER __alkstore_claim_check INSTEAD OF INSERT ON alkstore_claim
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
   DELETE FROM __alkstore_claimed WHERE position > 0;
@@ -1193,7 +1195,7 @@ CREATE VIEW __alkstore_check_request(instance, request) AS SELECT NULL, NULL WHE
 
 CREATE TRIGGER __alkstore_check_request_call INSTEAD OF INSERT ON __alkstore_check_request
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('instance', NEW.instance);
+  INSERT INTO __alkstore_check_name VALUES ('instance', NEW.instance);
   INSERT INTO __alkstore_check_option(name, value, least) VALUES ('request', coalesce(NEW.request, 0), 1);
 END;
 
@@ -1224,9 +1226,9 @@ CREATE VIEW alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL,
 
 CREATE TRIGGER __alkstore_find_claims_call INSTEAD OF INSERT ON alkstore_find_claims
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('peek', NEW.peek, 0, 1);
+  INSERT INTO __alkstore_check_option VALUES ('peek', NEW.peek, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
   INSERT INTO __alkstore_add_receipt(instance, queue, request)
   SELECT NEW.instance, NEW.queue, NEW.request
@@ -1250,10 +1252,10 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_claim_with_capacity_check INSTEAD OF INSERT ON alkstore_claim_with_capacity
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
@@ -1429,10 +1431,10 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_claim_with_key_prefetch_check INSTEAD OF INSERT ON alkstore_claim_with_key_prefetch
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('capacity', NEW.capacity, 0, 2147483647);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('idle', NEW.idle, 0, 1);
+  INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('idle', NEW.idle, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request)
   VALUES (
@@ -1472,7 +1474,7 @@ CREATE TRIGGER __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before
 WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
   OR instr(NEW.queue, '/tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_record_attempt(id, outcome)
   VALUES ((SELECT id FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt), 'done');
 END;
@@ -1482,8 +1484,8 @@ SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_retry_call INSTEAD OF INSERT ON alkstore_retry
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
 
@@ -1529,8 +1531,8 @@ CREATE VIEW alkstore_release(queue, job_id, attempt, delay_s) AS SELECT NULL, NU
 
 CREATE TRIGGER __alkstore_release_call INSTEAD OF INSERT ON alkstore_release
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
@@ -1561,7 +1563,7 @@ CREATE VIEW alkstore_fail(queue, job_id, attempt, error) AS SELECT NULL, NULL, N
 
 CREATE TRIGGER __alkstore_fail_call INSTEAD OF INSERT ON alkstore_fail
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_bury(id, last_error, died_at)
@@ -1575,8 +1577,8 @@ CREATE VIEW alkstore_heartbeat(queue, job_id, attempt, extend_s) AS SELECT NULL,
 
 CREATE TRIGGER __alkstore_heartbeat_call INSTEAD OF INSERT ON alkstore_heartbeat
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   UPDATE __alkstore_job_2 SET
@@ -1603,7 +1605,7 @@ END;
 CREATE TRIGGER __alkstore_settle_batch_call INSTEAD OF INSERT ON alkstore_settle_batch
 WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.delay_s IS NULL)
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
@@ -1625,7 +1627,7 @@ BEGIN
     WHEN NEW.delay_s IS NOT NULL AND NEW.outcome NOT IN ('retry', 'release', 'decline') THEN
       RAISE(ABORT, 'AK003 invalid_option: a delay applies only to retry, release and decline')
   END;
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
 END;
 
 CREATE VIEW __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s) AS
@@ -1710,7 +1712,7 @@ CREATE VIEW alkstore_cancel_batch(queue, job_id, n) AS SELECT NULL, NULL, NULL W
 
 CREATE TRIGGER __alkstore_cancel_batch_check INSTEAD OF INSERT ON alkstore_cancel_batch
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK003 invalid_option: n must be a whole number from 0 to 2147483647')
   WHERE CAST(NEW.n AS INTEGER) IS NOT NEW.n OR CAST(NEW.n AS INTEGER) NOT BETWEEN 0 AND 2147483647;
   INSERT INTO __alkstore_cancelled(id, cancelled, done)
@@ -1869,7 +1871,7 @@ SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_reschedule_call INSTEAD OF INSERT ON alkstore_reschedule
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_options(delay_s, run_at, priority) VALUES (NEW.delay_s, NEW.run_at, NEW.priority);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
@@ -1903,11 +1905,11 @@ SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_replace_job_check INSTEAD OF INSERT ON alkstore_replace_job
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', NEW.unique_key);
+  INSERT INTO __alkstore_check_public_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('unique_key', NEW.unique_key);
   INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
 
   UPDATE __alkstore_key SET unique_key = NULL
@@ -1981,7 +1983,7 @@ CREATE VIEW alkstore_revive(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (
@@ -2013,7 +2015,7 @@ CREATE VIEW alkstore_discard(queue, job_id) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_discard_check INSTEAD OF INSERT ON alkstore_discard
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
   INSERT INTO __alkstore_discard(id) VALUES (NEW.job_id);
 END;
@@ -2046,7 +2048,7 @@ CREATE VIEW alkstore_sweep_expired(queue, outbox, n) AS SELECT NULL, NULL, NULL 
 CREATE TRIGGER __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_sweep_expired
 BEGIN
   INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('batch size', NEW.n, 1, 2147483647);
   INSERT INTO __alkstore_sweep_expired(queue, mark, n, now)
   SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue),
     coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) || '/tenant=' || coalesce(
@@ -2059,6 +2061,7 @@ CREATE VIEW __alkstore_sweep_expired(queue, mark, n, now) AS SELECT NULL, NULL, 
 
 CREATE TRIGGER __alkstore_sweep_expired_call INSTEAD OF INSERT ON __alkstore_sweep_expired
 BEGIN
+  INSERT INTO __alkstore_prune_keys VALUES (min(NEW.n, 10000));
   INSERT INTO __alkstore_sweep_step(queue, expired, pruned, now, is_last, base, n, total_expired, total_pruned)
   SELECT name, expired - expired_before, pruned - pruned_before, NEW.now, is_last, NEW.queue, NEW.n, expired, pruned
   FROM (
@@ -2209,6 +2212,74 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;
 
+CREATE VIEW alkstore_enqueue_once(
+  queue, idempotency_key, payload, idempotency_ttl_s, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s,
+  backoff_base_s, dead_letter_retention_s, unique_key, serial_key) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TABLE __alkstore_idempotency_key (
+  suffix   TEXT NOT NULL,
+  queue    TEXT NOT NULL,
+  key      TEXT NOT NULL,
+  job_id   INTEGER NOT NULL,
+  prune_at INTEGER NOT NULL
+);
+
+CREATE UNIQUE INDEX __alkstore_idempotency_key_name ON __alkstore_idempotency_key (suffix, queue, key);
+
+CREATE INDEX __alkstore_idempotency_key_prune ON __alkstore_idempotency_key (prune_at);
+
+CREATE TABLE __alkstore_enqueued_once (id INTEGER PRIMARY KEY, job_id INTEGER, added INTEGER);
+
+CREATE VIEW alkstore_enqueued_once AS SELECT job_id, added FROM __alkstore_enqueued_once;
+
+CREATE TRIGGER __alkstore_enqueue_once_call INSTEAD OF INSERT ON alkstore_enqueue_once
+BEGIN
+  -- The job's arguments are checked here too, so that an error does not depend on whether the key is stored.
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('idempotency_key', NEW.idempotency_key);
+  INSERT INTO __alkstore_check_option VALUES ('idempotency_ttl_s', NEW.idempotency_ttl_s, 1, 2147483647);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: idempotency_key cannot be combined with unique_key') WHERE NEW.unique_key IS NOT NULL;
+  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_keys VALUES (NULL, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
+  INSERT INTO __alkstore_check_options VALUES (
+    NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
+    NEW.dead_letter_retention_s);
+
+  DELETE FROM __alkstore_enqueued_once WHERE id = 1;
+  INSERT INTO __alkstore_enqueued_once
+  SELECT 1, job_id, 0 FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name
+  WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
+    AND prune_at >= (SELECT now FROM __alkstore_clock);
+  INSERT INTO alkstore_enqueue
+  SELECT NULL, NEW.queue, NEW.payload, NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
+    NEW.backoff_base_s, NEW.dead_letter_retention_s, NULL, NULL, NEW.serial_key
+  WHERE NOT EXISTS (SELECT 1 FROM __alkstore_enqueued_once);
+  INSERT INTO __alkstore_enqueued_once VALUES (1, last_insert_rowid(), 1) ON CONFLICT DO NOTHING;
+  INSERT INTO __alkstore_idempotency_key
+  SELECT substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')), NEW.queue, NEW.idempotency_key, job_id,
+    now + coalesce(NEW.idempotency_ttl_s, 86400)
+  FROM __alkstore_enqueued_once, __alkstore_clock WHERE added
+  ON CONFLICT DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at;
+  -- This keeps the table bounded without sweeps.
+  INSERT INTO __alkstore_prune_keys VALUES (2);
+END;
+
+CREATE VIEW __alkstore_prune_keys(n) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_prune_keys_call INSTEAD OF INSERT ON __alkstore_prune_keys
+BEGIN
+  INSERT INTO __alkstore_delete_key
+  SELECT rowid FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_prune
+  WHERE prune_at < (SELECT now FROM __alkstore_clock) LIMIT NEW.n;
+END;
+
+CREATE VIEW __alkstore_delete_key(id) AS SELECT NULL WHERE 0;
+
+CREATE TRIGGER __alkstore_delete_key_call INSTEAD OF INSERT ON __alkstore_delete_key
+BEGIN
+  DELETE FROM __alkstore_idempotency_key WHERE rowid = NEW.id;
+END;
+
 CREATE VIEW alkstore_next_due(queue, next_due) AS
 SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
 FROM __alkstore_queues q
@@ -2268,8 +2339,8 @@ CREATE VIEW alkstore_claim_job(queue, job_id, worker_id) AS SELECT NULL, NULL, N
 
 CREATE TRIGGER __alkstore_claim_job_check INSTEAD OF INSERT ON alkstore_claim_job
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_public_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   DELETE FROM __alkstore_claimed WHERE position > 0;
   INSERT INTO __alkstore_claim_job
   SELECT id, queue, NEW.worker_id, now
@@ -2394,7 +2465,7 @@ CREATE TRIGGER __alkstore_claim_next_check INSTEAD OF INSERT ON alkstore_claim_n
 BEGIN
   -- This checks the names and clears the last result.
   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES (NEW.queue, NEW.worker_id, 0);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest)
+  INSERT INTO __alkstore_check_option
   VALUES ('n', NEW.n, NULL, NULL), ('capacity', NEW.capacity, 0, 2147483647), ('idle', NEW.idle, 0, 1), ('prefetch_keys', NEW.prefetch_keys, 0, 1);
   INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns)
   VALUES (
@@ -2540,9 +2611,9 @@ CREATE VIEW alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL
 
 CREATE TRIGGER __alkstore_acquire_lock_check INSTEAD OF INSERT ON alkstore_acquire_lock
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner <> NEW.owner);
   INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES (NEW.name, NEW.owner, NEW.ttl_s);
@@ -2564,9 +2635,9 @@ CREATE VIEW alkstore_renew_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL W
 
 CREATE TRIGGER __alkstore_renew_lock_call INSTEAD OF INSERT ON alkstore_renew_lock
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
   UPDATE __alkstore_lock SET expires_at = (SELECT now FROM __alkstore_clock) + NEW.ttl_s WHERE name = NEW.name;
@@ -2577,8 +2648,8 @@ CREATE VIEW alkstore_release_lock(name, owner) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_release_lock_call INSTEAD OF INSERT ON alkstore_release_lock
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_name VALUES ('owner', NEW.owner);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
   DELETE FROM __alkstore_lock WHERE name = NEW.name;
@@ -2644,7 +2715,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
   INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
@@ -2762,7 +2833,7 @@ CREATE VIEW alkstore_extend_calendar(name, spec, run_times, payloads) AS SELECT 
 
 CREATE TRIGGER __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
   INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
@@ -2812,7 +2883,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, N
 
 CREATE TRIGGER __alkstore_set_schedule_call INSTEAD OF INSERT ON alkstore_set_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name), ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval(spec) SELECT NEW.spec WHERE NEW.run_times IS NULL;
   INSERT INTO __alkstore_check_calendar(spec, run_times, payloads)
   SELECT NEW.spec, NEW.run_times, NEW.payloads WHERE NEW.run_times IS NOT NULL;
@@ -2867,7 +2938,7 @@ CREATE VIEW alkstore_unschedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_unschedule_call INSTEAD OF INSERT ON alkstore_unschedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   DELETE FROM __alkstore_schedule_2 WHERE name = NEW.name;
   DELETE FROM __alkstore_schedule_detail WHERE name = NEW.name;
@@ -2922,7 +2993,7 @@ CREATE VIEW alkstore_fire_schedules(name, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_fire_schedules_call INSTEAD OF INSERT ON alkstore_fire_schedules
 BEGIN
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('batch size', NEW.n, 1, 2147483647);
   DELETE FROM __alkstore_fired WHERE position > 0;
   INSERT INTO __alkstore_fire_schedule(name, queue, next_run_at, interval_s, catch_up, last_due, expired_until, missed, now)
   SELECT
@@ -3067,7 +3138,7 @@ CREATE VIEW alkstore_pause_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_pause_schedule_call INSTEAD OF INSERT ON alkstore_pause_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND NOT paused);
   INSERT INTO __alkstore_schedule_state(name, paused_at) VALUES (NEW.name, (SELECT now FROM __alkstore_clock))
   ON CONFLICT (name) DO UPDATE SET paused_at = excluded.paused_at;
@@ -3077,7 +3148,7 @@ CREATE VIEW alkstore_resume_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_resume_schedule_call INSTEAD OF INSERT ON alkstore_resume_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND paused);
   INSERT INTO alkstore_fire_schedules(name) VALUES (NEW.name);
   UPDATE __alkstore_schedule_state SET paused_at = NULL WHERE name = NEW.name;
@@ -3087,7 +3158,7 @@ CREATE VIEW alkstore_trigger_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_trigger_schedule_call INSTEAD OF INSERT ON alkstore_trigger_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   DELETE FROM __alkstore_fired WHERE position > 0;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
@@ -3097,7 +3168,7 @@ CREATE VIEW alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, N
 
 CREATE TRIGGER __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
   WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
@@ -3114,8 +3185,8 @@ CREATE VIEW alkstore_lead_schedules(owner, ttl_s) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_lead_schedules_call INSTEAD OF INSERT ON alkstore_lead_schedules
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_option VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = '__alkstore_scheduler' AND owner <> NEW.owner);
   INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES ('__alkstore_scheduler', NEW.owner, NEW.ttl_s);
@@ -3125,7 +3196,7 @@ CREATE VIEW alkstore_resign_schedules(owner) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_resign_schedules_call INSTEAD OF INSERT ON alkstore_resign_schedules
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('owner', NEW.owner);
+  INSERT INTO __alkstore_check_name VALUES ('owner', NEW.owner);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = '__alkstore_scheduler' AND owner = NEW.owner);
   DELETE FROM __alkstore_lock WHERE name = '__alkstore_scheduler';
@@ -3253,7 +3324,7 @@ BEGIN
   INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('batch size', NEW.n, 1, 2147483647);
+  INSERT INTO __alkstore_check_option VALUES ('batch size', NEW.n, 1, 2147483647);
   INSERT INTO __alkstore_trim_stream(stream, last, n)
   SELECT NEW.stream, min(last), coalesce(CAST(NEW.n AS INTEGER), -1) FROM (
     SELECT CAST(NEW.event_offset AS INTEGER) AS last UNION ALL
@@ -3419,7 +3490,7 @@ CREATE VIEW alkstore_check_in_tasks(queue, tasks) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_in_tasks_call INSTEAD OF INSERT ON alkstore_check_in_tasks
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK003 invalid_option: tasks must be a JSON array of at most 256 objects, without NUL')
   WHERE CASE
     WHEN typeof(NEW.tasks) <> 'text' OR NOT json_valid(NEW.tasks) THEN true
@@ -3561,8 +3632,8 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
   INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.busy, 0));
   INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.done, 0));
@@ -3666,7 +3737,7 @@ CREATE VIEW alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_check_out_call INSTEAD OF INSERT ON alkstore_check_out
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_workers WHERE worker_id = NEW.worker_id);
   UPDATE __alkstore_worker SET handlers = NULL WHERE worker_id = NEW.worker_id;
 END;
@@ -3734,7 +3805,7 @@ CREATE VIEW alkstore_purge_history(queue, older_than_s, n) AS SELECT NULL, NULL,
 
 CREATE TRIGGER __alkstore_purge_history_call INSTEAD OF INSERT ON alkstore_purge_history
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s is required') WHERE NEW.older_than_s IS NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s must be a whole number from 0 to 2147483647')
   WHERE CAST(NEW.older_than_s AS INTEGER) IS NOT NEW.older_than_s OR CAST(NEW.older_than_s AS INTEGER) NOT BETWEEN 0 AND 2147483647;
@@ -3808,7 +3879,7 @@ CREATE VIEW alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_erase_tenant_call INSTEAD OF INSERT ON alkstore_erase_tenant
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('tenant', NEW.tenant);
+  INSERT INTO __alkstore_check_public_name VALUES ('tenant', NEW.tenant);
   INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
   INSERT INTO __alkstore_erase_after(suffix, n, passed)
   VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000),
@@ -3937,6 +4008,11 @@ CREATE VIEW __alkstore_erase_settings(suffix, n) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_erase_settings_call INSTEAD OF INSERT ON __alkstore_erase_settings
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
+  INSERT INTO __alkstore_delete_key
+  SELECT rowid FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name WHERE suffix = NEW.suffix LIMIT 20 * max(NEW.n, 100);
+  -- With n = 0, this reports that the erasure is not done.
+  INSERT INTO __alkstore_count_deleted
+  SELECT 0, 0 FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name WHERE suffix = NEW.suffix LIMIT 1;
   DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_turn WHERE EXISTS (
     SELECT 1 FROM json_each(json_insert(recent, '$[#]', served, '$[#]', goal, '$[#]', scanned)) WHERE value = queue || NEW.suffix);
@@ -4480,20 +4556,22 @@ FROM json_each(
 '{
 "table": ["__alkstore_activity", "__alkstore_attempt", "__alkstore_backlog_sample", "__alkstore_batch",
   "__alkstore_cancelled", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
-  "__alkstore_dead_job", "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch", "__alkstore_event",
-  "__alkstore_fired", "__alkstore_gathered", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key",
-  "__alkstore_lock", "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload",
-  "__alkstore_planned_run", "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt",
-  "__alkstore_schedule_2", "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting",
-  "__alkstore_status", "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed",
-  "__alkstore_turn", "__alkstore_worker", "alkstore_enqueue"],
+  "__alkstore_dead_job", "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch",
+  "__alkstore_enqueued_once", "__alkstore_event", "__alkstore_fired", "__alkstore_gathered",
+  "__alkstore_idempotency_key", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+  "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
+  "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
+  "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
+  "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed", "__alkstore_turn",
+  "__alkstore_worker", "alkstore_enqueue"],
 "index": ["__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune",
   "__alkstore_backlog_sample_age", "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent",
   "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died",
-  "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_job_2_alone", "__alkstore_job_2_due",
-  "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique",
-  "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due",
-  "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age", "__alkstore_task_activity_key"],
+  "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_idempotency_key_name",
+  "__alkstore_idempotency_key_prune", "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires",
+  "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique", "__alkstore_lock_expires",
+  "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due", "__alkstore_status_parent",
+  "__alkstore_status_prune", "__alkstore_task_activity_age", "__alkstore_task_activity_key"],
 "view": ["__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys",
   "__alkstore_add_receipt", "__alkstore_add_task_period", "__alkstore_admit", "__alkstore_admit_shared",
   "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of", "__alkstore_batch_counts",
@@ -4506,9 +4584,9 @@ FROM json_each(
   "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
   "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_share", "__alkstore_claim_shares",
   "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
-  "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_receipt", "__alkstore_delete_record",
-  "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients",
-  "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
+  "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_key", "__alkstore_delete_receipt",
+  "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
+  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
   "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch",
   "__alkstore_end_child", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
   "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
@@ -4521,39 +4599,40 @@ FROM json_each(
   "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
   "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
   "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_locks", "__alkstore_purge_range",
-  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
-  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
-  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite",
-  "__alkstore_sample_backlog", "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status",
-  "__alkstore_scan_tenant", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
-  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-  "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
-  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
-  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
-  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
-  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
-  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
-  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
-  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_end_claims", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar",
-  "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
-  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
-  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
-  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims",
-  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
-  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
-  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
-  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
-  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
-  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
-  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
-  "alkstore_workers"],
+  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
+  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job",
+  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
+  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_schedule_clocks",
+  "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
+  "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
+  "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
+  "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
+  "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
+  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop",
+  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
+  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
+  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims",
+  "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events",
+  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
+  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
+  "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks",
+  "alkstore_messages", "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
+  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
+  "alkstore_recover_claims", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
+  "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
+  "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
+  "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history",
+  "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result",
+  "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits",
+  "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
+  "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
@@ -4577,38 +4656,39 @@ FROM json_each(
   "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused", "__alkstore_count_deleted_call",
   "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
   "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
-  "__alkstore_delete_receipt_call", "__alkstore_delete_record_call", "__alkstore_delete_sample_call",
-  "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call", "__alkstore_end_child_call",
-  "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check",
-  "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
-  "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
-  "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
-  "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
-  "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
-  "__alkstore_forget_batch_call", "__alkstore_forget_child_call", "__alkstore_forget_event_call",
-  "__alkstore_forget_status_call", "__alkstore_free_task_name_call", "__alkstore_heartbeat_call",
-  "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
-  "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
-  "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
-  "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
-  "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
-  "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
-  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
-  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
-  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
-  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
-  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
-  "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
-  "__alkstore_queue_settings_delete_refused", "__alkstore_queue_settings_insert_refused",
-  "__alkstore_queue_settings_update_refused", "__alkstore_queue_stats_update_refused",
-  "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
-  "__alkstore_record_tasks_call", "__alkstore_recover_claims_call", "__alkstore_refuse_payload_call",
-  "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
-  "__alkstore_renew_lock_call", "__alkstore_replace_job_call", "__alkstore_replace_job_check",
-  "__alkstore_reschedule_call", "__alkstore_resign_schedules_call", "__alkstore_resume_call",
-  "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call",
-  "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
+  "__alkstore_delete_key_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
+  "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
+  "__alkstore_end_child_call", "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
+  "__alkstore_enqueue_check", "__alkstore_enqueue_once_call", "__alkstore_erase_after_call",
+  "__alkstore_erase_batch_call", "__alkstore_erase_job_call", "__alkstore_erase_setting_call",
+  "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call", "__alkstore_erase_window_call",
+  "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call",
+  "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
+  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
+  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
+  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
+  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
+  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
+  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
+  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
+  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
+  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
+  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
+  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call", "__alkstore_notify_call",
+  "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named",
+  "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call",
+  "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call", "__alkstore_prune_locks_call",
+  "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call",
+  "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
+  "__alkstore_queue_settings_insert_refused", "__alkstore_queue_settings_update_refused",
+  "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
+  "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
+  "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
+  "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
+  "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
+  "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call",
+  "__alkstore_rewind_call", "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
   "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
   "__alkstore_scan_tenant_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
   "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",

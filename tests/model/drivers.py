@@ -114,6 +114,7 @@ class Postgres(Driver, streams.Postgres):
         self.run("DELETE FROM alkstore._ended_batch")
         self.run("DELETE FROM alkstore._status")
         self.run("DELETE FROM alkstore._receipt")
+        self.run("DELETE FROM alkstore._idempotency_key")
         self.run("DELETE FROM alkstore._deletion_scan")
         self.run("DELETE FROM alkstore._event")
         self.run("DELETE FROM alkstore._place")
@@ -287,6 +288,11 @@ class Postgres(Driver, streams.Postgres):
     def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
         sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
         return bool(self.run(sql, queue, key, payload, *delays)[0][0])
+
+    def enqueue_once(self, queue: str, key: str, payload: str, options: dict[str, Any]) -> Row:
+        names = ", ".join(map(self._option, options))
+        sql = f"SELECT * FROM alkstore.enqueue_once(%s, %s, %s::text, {names})"
+        return self.run(sql, queue, key, payload, *options.values())[0]
 
     def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
         names = ", ".join(map(self._option, options))
@@ -595,6 +601,14 @@ class Sqlite(Driver, streams.Sqlite):
             "VALUES (?, ?, ?, ?, ?) RETURNING queue"
         )
         return bool(self.run(sql, queue, key, payload, *delays))
+
+    def enqueue_once(self, queue: str, key: str, payload: str, options: dict[str, Any]) -> Row:
+        sql = f"""
+            INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload, {", ".join(options)})
+            VALUES (?, ?, ?{", ?" * len(options)})
+            RETURNING (SELECT job_id FROM alkstore_enqueued_once),
+              (SELECT added FROM alkstore_enqueued_once)"""
+        return self.run(sql, queue, key, payload, *options.values())[0]
 
     def debounce(self, queue: str, payload: str, options: dict[str, Any]) -> Any:
         sql = f"""

@@ -43,6 +43,8 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "child_id": ("8", "11", "12", "12"),
     "child_ids": ("ARRAY[12, 11, 12]", "ARRAY[12]", "ARRAY[8]", "ARRAY[]::bigint[]"),
     "except_ids": ("NULL", "'{2, 9}'", "'[2, 9]'"),  # one syntax for each engine
+    "idempotency_key": ("'k'", "'l'"),
+    "idempotency_ttl_s": ("1", "2147483647", "NULL"),
     "keep_s": ("1", "2147483647", "NULL"),
     "max_delay_s": ("0", "10", "2147483647"),
     "name": ("'s'", "'l'", "'c'", "'new'"),
@@ -179,6 +181,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
     "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
     "debounce": ("queue", "payload", "delay_s", "max_delay_s", *OPTIONS[2:]),
+    "enqueue_once": ("queue", "idempotency_key", "payload", "idempotency_ttl_s", *OPTIONS),
     "set_history": ("queue", "keep_s"),
     "set_dead_notice": ("queue", "notice_queue"),
     "revive": ("queue", "job_id"),
@@ -300,6 +303,8 @@ class Fuzzer:
                 given.append(argument)
         if call == "replace_job":
             given = [*dict.fromkeys([*given, "unique_key", *["delay_s"] * rng.randint(0, 1)])]
+        if call == "enqueue_once":
+            given = [*dict.fromkeys([*given, "idempotency_key"])]
         if call == "debounce":
             given = [*dict.fromkeys([*given, "unique_key", "delay_s"])]
         if call == "set_schedule" and rng.random() < 0.3:  # An interval.

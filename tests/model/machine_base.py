@@ -63,6 +63,7 @@ class MachineBase:
         self.lapsed_claims: set[Handle] = set()  # Every claim that has ever lapsed.
         self.latest_now = 0  # The latest time that the clock has left.
         self.earliest_now = 0  # The clock is not put back beyond this second.
+        self.latest_now = 0
         self.uses_limits = False  # Runs that never set a limit do not compare the limit views.
         self.uses_settings = False  # The same for history and notices.
         self.uses_children = False  # The same for child_jobs and batches.

@@ -23,7 +23,7 @@ MIXED_WEIGHTS = {
     "enqueue_parent": 8, "add_children": 24, "end_related": 8, "run_parent": 8,
     "fail_and_revive": 6, "mark_batch": 4, "cancel_batch": 4, "get_batch": 1, "get_parent": 1,
     "claim": 4, "claim_for_tenant": 4, "claim_with_capacity": 3, "claim_with_key_prefetch": 3,
-    "claim_next": 3, "ack_jobs": 2,
+    "enqueue_once": 2, "claim_next": 3, "ack_jobs": 2,
     "find_claims": 2, "claim_job": 4, "end_claims": 2, "recover_claims": 2,
     "ack": 4, "ack_batch": 2, "settle_batch": 4, "retry": 5, "release": 2, "snooze": 2, "fail": 3,
     "heartbeat": 2, "claim_and_fail": 8,

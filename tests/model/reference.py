@@ -52,6 +52,8 @@ class Model(Streams):
         self.dead: dict[int, Job] = {}
         self.children: dict[int, Child] = {}  # By the child's job ID, unless it was acked.
         self.paused: set[str] = set()
+        # The first job and the key's last second, by queue and key.
+        self.idempotency_keys: dict[tuple[str, str], tuple[int, int]] = {}
         self.limits: dict[str, Limit] = {}
         self.shared_limits: dict[str, Limit] = {}  # By base queue.
         self.history_s: dict[str, int | None] = {}
@@ -908,6 +910,7 @@ class Model(Streams):
             delete_keys(settings, owns)
         delete_keys(self.notice_queues, lambda queue: owns(self.notice_queues[queue] or ""))
         delete_keys(self.requests, lambda key: owns(key[1]))
+        delete_keys(self.idempotency_keys, lambda key: owns(key[0]))
         self.paused -= set(filter(owns, self.paused))
         return deleted + sum(map(owns, counted))
 

@@ -74,7 +74,7 @@ CHILD_WEIGHTS = {
 }  # fmt: skip
 TENANT_WEIGHTS = {
     "set_prefix_limit": 12, "set_limit": 3, "enqueue": 12, "enqueue_batch": 8,
-    "claim_next": 8, "ack_jobs": 2,
+    "enqueue_once": 5, "claim_next": 8, "ack_jobs": 2,
     "claim_for_tenant": 14, "claim": 2, "claim_with_capacity": 10, "find_claims": 1, "ack": 6,
     "ack_batch": 1, "settle_batch": 3, "retry": 2, "snooze": 2, "cancel": 1, "revive": 1,
     "sweep_expired": 6, "sweep_in_batches": 3, "pause_or_resume": 4, "set_history": 4,
@@ -179,6 +179,24 @@ class StateMachine(
 
     def enqueue_unique(self, rng: Random) -> None:
         self.enqueue(rng, (self.choose_queue(rng, "aaB"), rng.choice(KEYS)))
+
+    def enqueue_once(self, rng: Random) -> None:
+        queue, payload = self.choose_queue(rng, "aaB"), str(len(self.step_log))
+        options, ttl_s = self.choose_options(rng, queue), rng.choice((1, 5, 500))
+        first, until = self.model.idempotency_keys.get((queue, "k"), (0, 0))
+        is_new = until < self.model.now
+        # An engine may have deleted an expired key, which would count if the clock went back.
+        if self.is_full() or (not is_new and until < self.latest_now):
+            return
+        self.log_step(f"enqueue_once in {queue} for {ttl_s} s, {options}")
+        given = options | {"idempotency_ttl_s": ttl_s}
+        results = self.on_each_driver(lambda each: each.enqueue_once(queue, "k", payload, given))
+        assert [added for _, added in results] == [is_new] * len(results)
+        if is_new:
+            first = self.model.enqueue(queue, payload, **options)
+            self.map_ids(first, [id for id, _ in results])
+            self.model.idempotency_keys[queue, "k"] = first, self.model.now + ttl_s
+        assert [id for id, _ in results] == self.ids[first]
 
     def debounce(self, rng: Random) -> None:
         queue, payload = self.choose_queue(rng, "a"), str(len(self.step_log))
@@ -328,6 +346,7 @@ class StateMachine(
                 self.earliest_now = max(self.earliest_now, job.run_at)
         self.latest_now = max(self.latest_now, self.model.now)
         self.model.now = now = max(now, self.earliest_now)
+        self.latest_now = max(now, self.latest_now)
         self.on_each_driver(lambda driver: driver.set_now(now))
 
     # -- Transactions

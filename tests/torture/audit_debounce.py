@@ -1,4 +1,7 @@
-"""Audit checks for debouncing: the last payload of each key runs, and no rolled-back one does."""
+"""Audit checks for debouncing: the last payload of each key runs, and no rolled-back one does.
+
+The same queue has the jobs with an idempotency key, of which exactly one must run for each key.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,13 @@ from tests.torture.journal import Call
 def findings(history: History, stats: Counter[str]) -> Iterator[str]:
     ran = {token for run in history.named("run_debounced") for token in run.result or ()}
     calls = [call for call in history.named("debounce") if call.possible]
-    for token in sorted(ran - {call.arguments["token"] for call in calls}):
+    events = [call for call in history.named("send_once") if call.possible]
+    jobs = Counter(call.arguments["key"] for call in events if call.arguments["token"] in ran)
+    for key in sorted({call.arguments["key"] for call in events if call.happened} | {*jobs}):
+        stats["idempotency keys"] += 1
+        if jobs[key] != 1:
+            yield f"{jobs[key]} jobs ran for the idempotency key {key}"
+    for token in sorted(ran - {call.arguments["token"] for call in calls + events}):
         yield f"the debounced payload {token} ran, but was never committed"
     by_key: dict[str, list[Call]] = defaultdict(list)
     for call in calls:

@@ -45,6 +45,13 @@ class Debouncer(Actor):
 
         self.call("debounce", action, key=key, token=token)
 
+    def enqueue_once(self) -> None:
+        """Send an event that other producers may be sending too. Its job shares this queue."""
+        key = f"{self.round} {int(time.time())}"
+        token = f"{self.round} {self.journal.actor} {self.journal.calls}"
+        arguments = DEBOUNCED_QUEUE, key, json.dumps(token), OPTIONS
+        self.call("send_once", lambda: self.driver.enqueue_once(*arguments), key=key, token=token)
+
     def claim_newest(self) -> list[Row]:
         """Claim by ID the job that producers are the most likely to be replacing."""
         jobs = "alkstore_jobs" if isinstance(self.driver, Sqlite) else "alkstore.jobs"

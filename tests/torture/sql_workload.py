@@ -55,7 +55,9 @@ class Producer(Debouncer):
                 self.store = alkstore.open(self.url)
         if self.rng.random() < 0.5:
             with self.transaction() if self.rng.random() < 0.3 else nullcontext():
-                self.rng.choice((self.debounce, self.debounce, self.reschedule))()
+                self.rng.choice(
+                    (self.debounce, self.debounce, self.reschedule, self.enqueue_once)
+                )()
                 self.pause(0.02)
         queue = self.rng.choice(self.queues)
         if queue == "commanded" and self.rng.random() < 0.7:

@@ -36,6 +36,7 @@ QUEUE_ARGUMENTS = (
 )
 
 DEBOUNCE_OPTIONS = ("debounce_s", "max_delay_s")
+IDEMPOTENCY_OPTIONS = ("idempotency_key", "idempotency_ttl_s")
 
 # These repeat the ranges in SQL, which are not checked until a job is enqueued.
 _MAXIMUM = 2**31 - 1
@@ -91,6 +92,10 @@ def check_inherit_tenant(inherit_tenant: object) -> bool | None:
             f"{short_repr(inherit_tenant)}"
         )
     return inherit_tenant
+
+
+def with_article(option: str) -> str:
+    return f"{'an' if option in IDEMPOTENCY_OPTIONS else 'a'} {option}"
 
 
 def check_expiry(options: Mapping[str, Any]) -> Mapping[str, Any]:

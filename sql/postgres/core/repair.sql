@@ -28,6 +28,7 @@ BEGIN
       ('_deletion_scan', '_pkey', 'ADD PRIMARY KEY (name, older_than_s)'),
       ('_ended_batch', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_event', '_pkey', 'ADD PRIMARY KEY (batch_id, position)'),
+      ('_idempotency_key', '_pkey', 'ADD PRIMARY KEY (suffix, queue, key)'),
       ('_job', '_pkey', 'ADD PRIMARY KEY (id) WITH (deduplicate_items = off)'),
       ('_keyed_job', '_pkey', 'ADD PRIMARY KEY (job_id)'),
       ('_lock', '_pkey', 'ADD PRIMARY KEY (name)'),

@@ -1,6 +1,6 @@
 -- Part of front.sql. Prints move_tenant, which routes one tenant of a spread queue to another shard (placement.sql).
 --
--- The tenant's pause, limits and settings are copied. Rows with a job ID cannot be, because the new shard would advance its sequence
+-- The tenant's pause, limits, settings and idempotency keys are copied. A job's rows cannot be, because the new shard would advance its sequence
 -- into the old shard's range (core/sequences.sql). So jobs prevent a move, and history stays where history_shard finds it by its ID.
 --
 -- Problem: writes on a shard commit at once, but the caller's transaction can roll back. The tenant would then be on its old shard
@@ -71,6 +71,15 @@ AS $$
     jsonb_populate_record(NULL::alkstore._queue_limit, s.limits) l;
 $$;
 
+CREATE OR REPLACE FUNCTION alkstore_front.read_keys(shard integer, queue text) RETURNS json LANGUAGE plproxy
+AS $$
+  CLUSTER 'alkstore'; RUN ON $1;
+  SELECT json_agg(k) FROM alkstore._idempotency_key k WHERE k.suffix = substr($2, strpos($2, '/tenant=')) AND k.queue = $2;
+$$;
+
+CREATE OR REPLACE FUNCTION alkstore_front.write_keys(shard integer, queue text, keys json) RETURNS boolean LANGUAGE plproxy
+AS $$ CLUSTER 'alkstore'; RUN ON $1; SELECT alkstore._store_keys($2, $3) IS NULL; $$;
+
 CREATE OR REPLACE FUNCTION alkstore_front.refuse_move(queue text, target integer, reason text, remedy text) RETURNS void LANGUAGE plpgsql
 AS $$
 BEGIN
@@ -137,6 +146,8 @@ BEGIN
   BEGIN
     PERFORM alkstore_front.hold_tenant(queue);
     PERFORM alkstore_front.write_tenant(target, queue, p.settings) FROM alkstore_front.plan_move(queue, target) p;
+    PERFORM alkstore_front.write_keys(target, queue, coalesce(alkstore_front.read_keys(s, queue), '[]'))
+    FROM unnest(array_remove(alkstore_front.shards(), target)) s;
   EXCEPTION WHEN OTHERS OR query_canceled THEN
     BEGIN
       PERFORM alkstore_front.pin_tenant(queue, NULL) WHERE alkstore_front.listed_routers() > 0;  -- a single router has rolled back
@@ -152,7 +163,8 @@ END $$;
 CREATE OR REPLACE FUNCTION alkstore_front.remove_old_settings(queue text, target integer) RETURNS void LANGUAGE plpgsql
 AS $$
 BEGIN
-  PERFORM alkstore_front.write_tenant(s, queue, NULL) FROM unnest(array_remove(alkstore_front.shards(), target)) s;
+  PERFORM alkstore_front.write_tenant(s, queue, NULL), alkstore_front.write_keys(s, queue, NULL)
+  FROM unnest(array_remove(alkstore_front.shards(), target)) s;
 EXCEPTION WHEN OTHERS OR query_canceled THEN
   RAISE WARNING '% was moved, but its old shard may still have a copy of its settings', quote_literal(queue)
     USING DETAIL = SQLERRM, HINT = 'Repeat the call before you change the tenant''s pause, limits or settings.';

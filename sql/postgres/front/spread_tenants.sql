@@ -13,6 +13,7 @@ AS $$
     UNION ALL SELECT queue, 'history' FROM alkstore._attempt
     UNION ALL SELECT queue, 'history' FROM alkstore._status WHERE prune_at IS NOT NULL
     UNION ALL SELECT queue, 'history' FROM alkstore._ended_batch
+    UNION ALL SELECT queue, 'idempotency keys' FROM alkstore._idempotency_key WHERE prune_at >= (SELECT alkstore._now())
     UNION ALL SELECT queue, 'a schedule' FROM alkstore._schedule
     UNION ALL SELECT queue, 'a limit' FROM alkstore.limits WHERE queue <> $2 || '/tenant='
     UNION ALL SELECT queue, 'a pause' FROM alkstore._paused_queue WHERE queue <> $2 || '/tenant=__alkstore_notices'
@@ -136,7 +137,7 @@ BEGIN
   IF FOUND THEN
     RAISE EXCEPTION 'shard % holds % of %, which would be routed to shard %', stray.shard, stray.holds, quote_literal(stray.queue), home
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'Nothing was changed. Finish or delete the tenants'' jobs, and remove '
-        'their history, schedules, limits, settings and pauses.';
+        'their history, schedules, limits, settings and pauses. Let their idempotency keys expire.';
   END IF;
 END $$;
 

@@ -16,7 +16,7 @@ BEGIN
   END IF;
   -- A commit that waited in a deferred constraint while holding a mark would block the stream's readers, so _place_batch must run
   -- last. That costs an extra row per batch, so it is requested only if the database has other deferrable triggers.
-  PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_locks') LIMIT 1;
+  PERFORM FROM pg_catalog.pg_trigger t WHERE t.tgdeferrable AND t.tgname NOT IN ('_place_batch', '_prune_keys', '_prune_locks') LIMIT 1;
   PERFORM set_config('alkstore._initial_marks', CASE WHEN FOUND THEN 'last,' ELSE ',' END, false),
     set_config('alkstore._prepared_at', moment::text, false);
   RETURN nextval('alkstore._event_batch_id_seq'::regclass);

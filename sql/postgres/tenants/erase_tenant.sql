@@ -334,6 +334,16 @@ BEGIN
     WHERE alkstore._is_of_tenant(t.queue, suffix));
 END $$;
 
+-- Deletes up to `width` of the tenant's idempotency keys. Returns true if none is left.
+CREATE OR REPLACE FUNCTION alkstore._erase_keys(suffix text, width bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  DELETE FROM alkstore._idempotency_key k WHERE k.ctid = ANY (ARRAY(
+    SELECT l.ctid FROM alkstore._idempotency_key l WHERE l.suffix = _erase_keys.suffix LIMIT width FOR UPDATE SKIP LOCKED));
+  RETURN NOT EXISTS (SELECT FROM alkstore._idempotency_key k WHERE k.suffix = _erase_keys.suffix);
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.erase_tenant(tenant text, n bigint DEFAULT 1000, OUT deleted bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- cancel_batch explains these settings.
@@ -385,9 +395,11 @@ BEGIN
       IF edge IS NOT NULL THEN
         scan.passed := last_id;
       ELSIF jobs.remaining IS NULL AND deleted < n THEN
-        settings := alkstore._erase_settings(suffix, n - deleted, width);
-        deleted := deleted + settings.deleted;
-        done := settings.done;
+        IF alkstore._erase_keys(suffix, width) THEN
+          settings := alkstore._erase_settings(suffix, n - deleted, width);
+          deleted := deleted + settings.deleted;
+          done := settings.done;
+        END IF;
       END IF;
     END IF;
   END IF;

@@ -23,8 +23,8 @@ CREATE VIEW IF NOT EXISTS alkstore_set_history(queue, keep_s) AS SELECT NULL, NU
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_history_call INSTEAD OF INSERT ON alkstore_set_history
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('keep_s', NEW.keep_s, 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE CAST(NEW.keep_s AS INTEGER) IS (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue);
   INSERT INTO __alkstore_queue_setting(queue, history_s) VALUES (NEW.queue, CAST(NEW.keep_s AS INTEGER))
   ON CONFLICT (queue) DO UPDATE SET history_s = excluded.history_s;
@@ -47,8 +47,8 @@ CREATE VIEW IF NOT EXISTS alkstore_set_dead_notice(queue, notice_queue) AS SELEC
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_dead_notice_call INSTEAD OF INSERT ON alkstore_set_dead_notice
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_public_name VALUES ('notice_queue', coalesce(NEW.notice_queue, 'none'));
   SELECT RAISE(IGNORE) WHERE NEW.notice_queue IS (SELECT notice_queue FROM __alkstore_queue_setting WHERE queue = NEW.queue);
   INSERT INTO __alkstore_queue_setting(queue, notice_queue) VALUES (NEW.queue, NEW.notice_queue)
   ON CONFLICT (queue) DO UPDATE SET notice_queue = excluded.notice_queue;

@@ -15,7 +15,7 @@ CREATE VIEW IF NOT EXISTS alkstore_pause(queue) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_pause_call INSTEAD OF INSERT ON alkstore_pause
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
   INSERT INTO __alkstore_paused_queue(queue) VALUES (NEW.queue);
 END;
@@ -32,7 +32,7 @@ CREATE VIEW IF NOT EXISTS alkstore_resume(queue) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_resume_call INSTEAD OF INSERT ON alkstore_resume
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue);
   DELETE FROM __alkstore_paused_queue WHERE queue = NEW.queue;
 END;

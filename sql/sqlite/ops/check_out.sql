@@ -14,7 +14,7 @@ CREATE VIEW IF NOT EXISTS alkstore_check_out(worker_id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_out_call INSTEAD OF INSERT ON alkstore_check_out
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('worker_id', NEW.worker_id);
+  INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_workers WHERE worker_id = NEW.worker_id);
   UPDATE __alkstore_worker SET handlers = NULL WHERE worker_id = NEW.worker_id;
 END;

@@ -17,8 +17,8 @@ CREATE VIEW IF NOT EXISTS alkstore_heartbeat(queue, job_id, attempt, extend_s) A
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_heartbeat_call INSTEAD OF INSERT ON alkstore_heartbeat
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_option(name, value, least, greatest) VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_option VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   UPDATE __alkstore_job_2 SET

@@ -48,8 +48,8 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_check_keys_call INSTEAD OF INSERT ON __a
 WHEN coalesce(NEW.unique_key, NEW.serial_key) IS NOT NULL
 BEGIN
   -- An omitted key is replaced by a valid name, so that it passes.
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('unique_key', coalesce(NEW.unique_key, 'none'));
+  INSERT INTO __alkstore_check_name VALUES ('serial_key', coalesce(NEW.serial_key, 'none'));
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key cannot be combined with delay_s, run_at or expires_s')
   WHERE NEW.serial_key NOT GLOB 'debounce=*' AND NEW.timed IS NOT NULL;
 END;

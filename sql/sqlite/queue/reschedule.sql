@@ -21,7 +21,7 @@ SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_reschedule_call INSTEAD OF INSERT ON alkstore_reschedule
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_options(delay_s, run_at, priority) VALUES (NEW.delay_s, NEW.run_at, NEW.priority);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2

@@ -22,7 +22,7 @@ CREATE VIEW IF NOT EXISTS alkstore_revive(queue, job_id) AS SELECT NULL, NULL WH
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_revive_call INSTEAD OF INSERT ON alkstore_revive
 BEGIN
-  INSERT INTO __alkstore_check_name(what, name) VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = (

@@ -13,7 +13,7 @@ CREATE VIEW IF NOT EXISTS alkstore_pause_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_pause_schedule_call INSTEAD OF INSERT ON alkstore_pause_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND NOT paused);
   INSERT INTO __alkstore_schedule_state(name, paused_at) VALUES (NEW.name, (SELECT now FROM __alkstore_clock))
   ON CONFLICT (name) DO UPDATE SET paused_at = excluded.paused_at;
@@ -33,7 +33,7 @@ CREATE VIEW IF NOT EXISTS alkstore_resume_schedule(name) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_resume_schedule_call INSTEAD OF INSERT ON alkstore_resume_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM alkstore_schedule_status WHERE name = NEW.name AND paused);
   INSERT INTO alkstore_fire_schedules(name) VALUES (NEW.name);
   UPDATE __alkstore_schedule_state SET paused_at = NULL WHERE name = NEW.name;

@@ -13,7 +13,7 @@ CREATE VIEW IF NOT EXISTS alkstore_trigger_schedule(name) AS SELECT NULL WHERE 0
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_schedule_call INSTEAD OF INSERT ON alkstore_trigger_schedule
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   DELETE FROM __alkstore_fired WHERE position > 0;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra) SELECT NEW.name, now, now, 1 FROM __alkstore_clock;
@@ -37,7 +37,7 @@ CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS 
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
-  INSERT INTO __alkstore_check_public_name(what, name) VALUES ('name', NEW.name);
+  INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
   INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
   WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for

@@ -46,6 +46,8 @@ def open_app(**options):
 def enqueue_task(declared, **options):
     if options.keys() & {"debounce_s", "max_delay_s"}:
         options = {"unique_key": "key", "debounce_s": 1} | options
+    if "idempotency_ttl_s" in options:
+        options["idempotency_key"] = "key"
     app = App(":memory:")
     with app.store:
         app.task(lambda: None, name="t", **declared).using(**options).enqueue()
@@ -72,7 +74,7 @@ def calls(store):
         "Store.acquire_lock": partial(store.acquire_lock, "l", "me"),
         "Store.renew_lock": partial(store.renew_lock, "l", "me"),
         "Lock": partial(alkstore.Lock, store, "l"),
-        "Queue.enqueue": partial(queue.enqueue, {}),
+        "Queue.enqueue": partial(queue.enqueue, {}, idempotency_key="key"),
         "Queue.enqueue_batch": partial(queue.enqueue_batch, [{}]),
         "Queue.consume": lambda **given: list(queue.consume("w", stop=stopped(), **given)),
         "Outbox.enqueue": partial(store.outbox("o").enqueue, {}),
@@ -134,7 +136,7 @@ def test_every_duration_parameter_takes_all_three_types(store, parameters):
     }
     names = {(path.replace("store.", "Store."), name) for path, name in names}
     assert {path for path, _ in names} == known.keys()
-    for path, name in sorted(names):
+    for path, name in sorted(names - {("Outbox.enqueue", "idempotency_ttl_s")}):  # it is refused
         for value in (60, 59.5, timedelta(minutes=1)):
             known[path](**{name: value})
         for value in (True, math.nan, "60"):

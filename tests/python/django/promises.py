@@ -524,6 +524,12 @@ class HistoryHookAndDebounce(TestCase):
         running = enqueued_task(find_task(job.payload["task"], job), job)
         assert running.using(unique_key="ada", debounce_s=0).enqueue("b").id
 
+    def test_a_repeated_idempotency_key_returns_the_first_id_without_a_signal(self):
+        once = send.using(idempotency_key="ada", idempotency_ttl_s=60)
+        with patch("alkstore.django.enqueue.producer.send_enqueued") as signal:
+            assert send.cancel(first := once.enqueue("a").id)
+            assert (once.enqueue("b").id, signal.call_count) == (first, 1)
+
     def test_a_debounced_task_runs_once_with_the_last_arguments(self):
         debounced = send.using(unique_key="ada", debounce_s=30, max_delay_s=300)
         assert [bool(debounced.enqueue(to).id) for to in "abc"] == [True, False, False]

@@ -12,7 +12,6 @@ from alkstore import Store
 from tests.python.documents.guides import (
     AT_ONCE,
     at_once,
-    create_table,
     for_engine,
     loaded,
     read,
@@ -38,9 +37,9 @@ def claim(store: Store, queue: str) -> list[Any]:
 
 
 def test_sql_adds_one_job_for_a_key(store: Store, engine: str, target: str) -> None:
-    [block] = blocks(PAGE, "sql")
-    run_sql(PAGE, target, 2 * for_engine(engine, block))
-    assert claim(store, "index") == [[2]]
+    for queue, block in zip(("charges", "index"), blocks(PAGE, "sql"), strict=True):
+        run_sql(PAGE, target, 2 * for_engine(engine, block))
+        assert claim(store, queue) == [[2]]
 
 
 def test_a_burst_of_changes_runs_one_job(page: ModuleType, store: Store, target: str) -> None:
@@ -51,15 +50,6 @@ def test_a_burst_of_changes_runs_one_job(page: ModuleType, store: Store, target:
     assert claim(store, "index") == []
     clock.advance(1)
     assert claim(store, "index") == [[7, "last"]]
-
-
-def test_a_digest_is_enqueued_once_a_day(page: ModuleType, store: Store, engine: str) -> None:
-    create_table(PAGE, store, engine)
-    days = ["2027-03-01"] * AT_ONCE + ["2027-03-02"] * AT_ONCE
-    at_once(page.send_digest, [(8, day) for day in days])
-    assert claim(store, "digests") == [[8]] * 2
-    page.send_digest(8, "2027-03-01")
-    assert claim(store, "digests") == []
 
 
 def test_concurrent_transactions_with_several_unique_keys_add_each_job_once(

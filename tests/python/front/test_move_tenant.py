@@ -34,7 +34,7 @@ CONFIGURE = (
 SETTINGS = [(True, 60, "b/tenant=x", 2, 3, 4)]
 
 TABLES = {
-    "moved": "_paused_queue _queue_limit _queue_setting",
+    "moved": "_paused_queue _queue_limit _queue_setting _idempotency_key",
     "prevent a move": "_job _dead_job _schedule",
     "exist only with a live or dead job": "_keyed_job _batch",
     "stay, and are found by job ID": "_attempt _status _ended_batch _child",
@@ -111,6 +111,18 @@ def test_every_table_with_a_queue_is_considered(shards: list[str]) -> None:
     assert tables == set(" ".join(TABLES.values()).split()), "update front/move_tenant.sql"
     settings = {column for table, column in columns if table == "_queue_setting"}
     assert settings == {"queue", "history_s", "notice_queue"}, "update front/move_tenant.sql"
+
+
+def test_idempotency_keys_follow_the_tenant(select, shards):
+    enqueue = f"* FROM enqueue_once({TENANT}, 'k', '1')"
+    [(job_id, _)] = select(enqueue)
+    select(f"cancel({TENANT}, {job_id})")
+    for _ in range(2):
+        select(MOVE)
+        assert select(enqueue) == [(job_id, False)]
+    assert rows(shards[0], "TABLE alkstore._idempotency_key") == []
+    with pytest.raises(psycopg.Error, match="holds idempotency keys"):
+        select("alkstore_front.gather_tenants('b')")
 
 
 def test_settings_follow_the_tenant(producer_url: str, select: Select, shards: list[str]) -> None:

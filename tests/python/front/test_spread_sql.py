@@ -267,6 +267,14 @@ def test_the_other_tenants_run_while_a_shard_is_down(
         assert select("workers, done, took FROM activity") == [(1, 2, [2])]
 
 
+def test_a_tenant_with_only_an_idempotency_key_stays_on_its_shard(select):
+    enqueue = f"* FROM enqueue_once('{FAR}', 'k', '1')"
+    [(job_id, _)] = select(enqueue)
+    select(f"cancel('{FAR}', {job_id})")
+    select(SPREAD)
+    assert select(enqueue) == [(job_id, False)]
+
+
 def test_claim_next_and_ack_jobs_cover_all_shards(select):
     select(f"{SPREAD}, enqueue_batch('{NEAR}', '[1, 2]'), enqueue_batch('{FAR}', '[3, 4]')")
     claimed = []

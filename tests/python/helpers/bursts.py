@@ -79,6 +79,7 @@ def seed_calls() -> Iterator[str]:
         "set_limit('a#/tenant=', 1)",
         "enqueue('a#/tenant=acme', '0', serial_key => '#')",
         "claim_next('a#', 'b#')",
+        "enqueue_once('a#', 'b#', '0')",
         "pause('a#')",
         "acquire_lock('a#', 'b#', 9000)",
         "set_schedule('a#', 'c', 'a#', '0', '{2100-01-01}')",

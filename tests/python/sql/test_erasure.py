@@ -75,7 +75,14 @@ def test_the_file_is_clean_after_the_commands_of_the_guide(store, target):
 def test_a_step_neither_waits_nor_is_done_while_rows_are_locked(store, target):
     populate(store, "acme", "secret")
     tables = ["_schedule", "_attempt", "_dead_job", "_job", "_keyed_job", "_batch", "_ended_batch"]
-    tables += ["_child", "_receipt", "_activity", "_queue_setting", "_paused_queue"]
+    tables += [
+        "_child",
+        "_idempotency_key",
+        "_receipt",
+        "_activity",
+        "_queue_setting",
+        "_paused_queue",
+    ]
     with psycopg.connect(target) as other:
         for table in reversed(tables):
             other.execute(f"SAVEPOINT {table}; SELECT 1 FROM alkstore.{table} FOR UPDATE")

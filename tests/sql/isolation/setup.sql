@@ -22,7 +22,7 @@ AS $$
   TRUNCATE alkstore._job, alkstore._dead_job, alkstore._schedule, alkstore._lock, alkstore._paused_queue, alkstore._keyed_job,
     alkstore._event, alkstore._place, alkstore._consumer, alkstore._activity, alkstore._queue_limit, alkstore._receipt,
     alkstore._schedule_detail, alkstore._planned_run, alkstore._queue_setting, alkstore._attempt, alkstore._child,
-    alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status, alkstore._turn
+    alkstore._batch, alkstore._batch_tally, alkstore._ended_batch, alkstore._status, alkstore._turn, alkstore._idempotency_key
     RESTART IDENTITY;
   SELECT setval('public.clock', 1000000000);
 $$;

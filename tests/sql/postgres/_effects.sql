@@ -75,6 +75,8 @@ AS $$
     UNION ALL
     (SELECT (r.ctid, r.*)::text FROM alkstore._receipt r ORDER BY r.instance, r.queue, r.request)
     UNION ALL
+    (SELECT (k.ctid, k.*)::text FROM alkstore._idempotency_key k ORDER BY k.queue, k.key)
+    UNION ALL
     (SELECT (t.ctid, t.*)::text FROM alkstore._turn t ORDER BY t.queue, t.lane)
     UNION ALL
     (SELECT (k.ctid, k.*)::text FROM alkstore._keyed_job k ORDER BY k.job_id)

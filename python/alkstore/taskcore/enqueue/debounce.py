@@ -7,15 +7,17 @@ from typing import Any
 
 from ...errors import InvalidOption
 from ...queue import Queue
-from ..declarations import DEBOUNCE_OPTIONS, check_expiry, in_range
+from ..declarations import DEBOUNCE_OPTIONS, IDEMPOTENCY_OPTIONS, check_expiry, in_range
 
 
 def enqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> Any:
     """Enqueue with the options of `using()`.
 
-    Returns the ID, or None if no job was added. On an async store, the result must be awaited.
+    Returns the ID. A duplicate returns None or an `EarlierId`. On an async store, await the result.
     """
     if options.keys().isdisjoint(DEBOUNCE_OPTIONS):
+        if "idempotency_key" in options:
+            return queue._enqueue_once(payload, lambda job_id: job_id, **check_expiry(options))
         return queue.enqueue(payload, **check_expiry(options))
     given = {name: value for name, value in options.items() if value is not None}
     given["delay_s"], given["max_delay_s"] = _delays(options)
@@ -35,6 +37,7 @@ def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
         ("delay_s", "both set when the job is due"),
         ("run_at", "both set when the job is due"),
         ("serial_key", "debounced jobs with one unique_key already run one at a time"),
+        *((name, "a duplicate must not change the first job") for name in IDEMPOTENCY_OPTIONS),
     ):
         if options.get(name) is not None:
             raise InvalidOption(

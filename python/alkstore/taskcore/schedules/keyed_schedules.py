@@ -15,7 +15,7 @@ from ...calls.methods import execute_in_tx
 from ...calls.reserved import ARGS_KEY, KWARGS_KEY
 from ...errors import InvalidName, InvalidOption, InvalidPayload, InvalidSpec
 from ...store import StoreCalls
-from ..declarations import DEBOUNCE_OPTIONS
+from ..declarations import DEBOUNCE_OPTIONS, IDEMPOTENCY_OPTIONS
 from .calendars import Cron, Daily, Schedule
 from .overlap import without_keys
 from .planning import schedule_arguments
@@ -186,7 +186,7 @@ def check_size(payload: dict[str, Any]) -> None:
 
 
 def check_no_delay(options: Mapping[str, Any]) -> None:
-    for option in _DELAYS:
+    for option in (*_DELAYS, *IDEMPOTENCY_OPTIONS):
         if options.get(option) is not None:
             raise InvalidOption(
                 f"invalid_option: a schedule decides when its jobs run, so it cannot have "

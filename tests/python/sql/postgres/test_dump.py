@@ -54,7 +54,7 @@ def source(empty_pg_url: str, schema: str) -> Iterator[psycopg.Connection]:
         call("fail", "q", 2, 1, "failed for good")
         call("enqueue", "q", "4", delay_s=3600, expires_s=7200, dead_letter_retention_s=60)
         call("enqueue", "__long " + "ü" * 100, '"5"')
-        call("enqueue", "q", "6")
+        call("enqueue_once", "q", "key", "6")
         call("add_children", "__long " + "ü" * 100, 5, "q", [6])
         call("cancel", "q", 6)  # so the last ID cannot be derived from the rows
         call("outbox_enqueue", "box", '"a message"')
@@ -85,7 +85,7 @@ def move(url: str, target: Server, file: Path, kind: str, *options: str) -> None
 
 
 def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]]:
-    """Return the exact contents of the public views."""
+    """Return the exact contents of the public views, and the idempotency keys."""
     return {
         view: [
             json.dumps(row)
@@ -114,6 +114,7 @@ def contents(connection: psycopg.Connection, schema: str) -> dict[str, list[str]
             "queue_settings",
             "queue_totals",
             "tenant_stats",
+            "_idempotency_key",
         )
     }
 

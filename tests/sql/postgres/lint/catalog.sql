@@ -104,7 +104,7 @@ SELECT is(
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('r', 'S', 'm', 'p', 'f') ORDER BY 1),
   ARRAY['S _event_batch_id_seq', 'S _job_id_seq', 'S _place_event_offset_seq', 'r _activity', 'r _attempt', 'r _backlog_sample',
     'r _batch', 'r _batch_tally', 'r _child', 'r _consumer', 'r _dead_job', 'r _deletion_scan', 'r _ended_batch',
-    'r _event', 'r _job', 'r _keyed_job', 'r _lock', 'r _paused_queue', 'r _place', 'r _planned_run', 'r _queue_limit',
+    'r _event', 'r _idempotency_key', 'r _job', 'r _keyed_job', 'r _lock', 'r _paused_queue', 'r _place', 'r _planned_run', 'r _queue_limit',
     'r _queue_setting', 'r _receipt', 'r _schedule', 'r _schedule_detail', 'r _schedule_state', 'r _setting', 'r _status',
     'r _task_activity', 'r _turn'],
   '[lint] the schema has exactly the tables and sequences that a dump must include');

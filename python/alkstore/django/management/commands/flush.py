@@ -23,12 +23,14 @@ _POSTGRES_TABLES = (
     "_job _dead_job _keyed_job _paused_queue _schedule _event _place _consumer _lock _activity "
     "_queue_limit _receipt _schedule_detail _planned_run _attempt _child _schedule_state "
     "_batch _batch_tally _ended_batch _deletion_scan _status _task_activity _backlog_sample _turn"
+    " _idempotency_key"
 )
 _SQLITE_TABLES = (
     "_job_2 _dead_job _payload _key _paused_queue _schedule_2 _event _consumer _lock _activity "
     "_worker _claimed _swept _fired _queue_limit _receipt _claim_stop _schedule_detail _planned_run"
     " _attempt _child _inherited_limit _notice _schedule_state _batch _ended_batch _cancelled"
     " _deletion_scan _deleted _sweep_mark _status _task_activity _backlog_sample _turn"
+    " _idempotency_key _enqueued_once"
 )
 
 
