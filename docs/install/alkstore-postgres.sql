@@ -3773,6 +3773,125 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 Example:
   SELECT alkstore.enqueue_batch(''emails'', ''[{"to": 7}, {"to": 8}]'');';
 
+-- enqueue_once adds a job unless its idempotency key is stored. A key does not depend on its job, so claims and acks do no extra work.
+--
+-- Changes: _idempotency_key, and the tables that enqueue changes.
+-- Locks: the key's row, for which a concurrent duplicate waits. A duplicate locks nothing. At commit, some expired keys.
+
+CREATE TABLE IF NOT EXISTS @alkstore@._idempotency_key (
+  suffix   text COLLATE "C" NOT NULL,  -- the queue's `/tenant=<tenant>`, or empty; erase_tenant therefore needs no further index
+  queue    text COLLATE "C" NOT NULL,
+  key      text COLLATE "C" NOT NULL,
+  job_id   bigint,  -- NULL only during the call that adds the row
+  prune_at timestamptz NOT NULL,  -- the last second in which the key counts
+  PRIMARY KEY (suffix, queue, key)
+);
+
+-- Deletes up to n expired keys of any queue.
+CREATE OR REPLACE FUNCTION @alkstore@._delete_expired_keys(n bigint, moment timestamptz) RETURNS void
+LANGUAGE plpgsql VOLATILE
+SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
+AS $$
+BEGIN
+  DELETE FROM @alkstore@._idempotency_key k WHERE k.ctid = ANY (ARRAY(
+    SELECT e.ctid FROM @alkstore@._idempotency_key e WHERE e.prune_at < moment ORDER BY e.prune_at LIMIT n FOR UPDATE SKIP LOCKED));
+END $$;
+
+-- Keeps the table bounded without sweeps. _prune_locks (locks/tables.sql) explains why it runs at commit, and only in READ COMMITTED.
+-- Only one new key in 32 fires it, because under an old snapshot each run passes all keys that were deleted since.
+CREATE OR REPLACE FUNCTION @alkstore@._prune_keys() RETURNS trigger
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+AS $$
+BEGIN
+  PERFORM @alkstore@._delete_expired_keys(64, @alkstore@._now()) WHERE current_setting('transaction_isolation') = 'read committed';
+  RETURN NULL;
+END $$;
+
+DO $$
+BEGIN
+  IF to_regclass('@alkstore@' || '._idempotency_key_prune') IS NULL THEN
+    CREATE INDEX _idempotency_key_prune ON @alkstore@._idempotency_key (prune_at);
+  END IF;
+  IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = '@alkstore@._idempotency_key'::regclass AND t.tgname = '_prune_keys') THEN
+    CREATE CONSTRAINT TRIGGER _prune_keys AFTER UPDATE ON @alkstore@._idempotency_key DEFERRABLE INITIALLY DEFERRED
+    FOR EACH ROW WHEN (hashint8(NEW.job_id) & 31 = 0) EXECUTE FUNCTION @alkstore@._prune_keys();
+  END IF;
+END $$;
+
+-- Adds the rows that a router copies from another shard (front/move_tenant.sql). NULL deletes those of the tenant's queue.
+CREATE OR REPLACE FUNCTION @alkstore@._store_keys(name text, keys json) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  DELETE FROM @alkstore@._idempotency_key k WHERE keys IS NULL AND k.suffix = substr(name, strpos(name, '/tenant=')) AND k.queue = name;
+  INSERT INTO @alkstore@._idempotency_key AS k SELECT * FROM json_populate_recordset(NULL::@alkstore@._idempotency_key, keys)
+  ON CONFLICT (suffix, queue, key) DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at WHERE excluded.prune_at > k.prune_at;
+END $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@.enqueue_once(
+  queue text, idempotency_key text, payload anycompatible, idempotency_ttl_s bigint DEFAULT NULL,
+  delay_s bigint DEFAULT NULL, run_at timestamptz DEFAULT NULL, priority bigint DEFAULT NULL,
+  expires_s bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, visibility_timeout_s bigint DEFAULT NULL,
+  backoff_base_s bigint DEFAULT NULL, dead_letter_retention_s bigint DEFAULT NULL,
+  unique_key text DEFAULT NULL, serial_key text DEFAULT NULL, OUT job_id bigint, OUT added boolean)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+-- A plan that was made for an empty table would read all keys.
+SET enable_seqscan = off SET enable_bitmapscan = off
+AS $$
+DECLARE
+  moment timestamptz := @alkstore@._now();
+  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
+  place tid;
+  is_expired boolean;
+BEGIN
+  queue := @alkstore@._check_public_name('queue', queue);
+  idempotency_key := @alkstore@._check_name('idempotency_key', idempotency_key);
+  idempotency_ttl_s := coalesce(@alkstore@._check_option('idempotency_ttl_s', idempotency_ttl_s, 1), 86400);
+  IF unique_key IS NOT NULL THEN
+    RAISE EXCEPTION 'invalid_option: idempotency_key cannot be combined with unique_key'
+      USING ERRCODE = 'AK003', HINT = 'A duplicate by unique_key gets no job that the idempotency key could refer to.';
+  END IF;
+  LOOP
+    INSERT INTO @alkstore@._idempotency_key AS k
+    VALUES (own_suffix, enqueue_once.queue, idempotency_key, NULL, moment + make_interval(secs => idempotency_ttl_s))
+    ON CONFLICT DO NOTHING RETURNING k.ctid INTO place;
+    added := FOUND;
+    EXIT WHEN added;
+    SELECT k.ctid, k.job_id, k.prune_at < moment INTO place, job_id, is_expired FROM @alkstore@._idempotency_key k
+    WHERE k.suffix = own_suffix AND k.queue = enqueue_once.queue AND k.key = idempotency_key;
+    EXIT WHEN NOT is_expired;
+    DELETE FROM @alkstore@._idempotency_key k WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key AND (k.prune_at < moment) IS TRUE;
+  END LOOP;
+  IF added THEN
+    job_id := @alkstore@.enqueue(
+      queue, payload, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+      NULL, serial_key);
+    UPDATE @alkstore@._idempotency_key k SET job_id = enqueue_once.job_id WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key;
+  ELSE  -- an error must not depend on whether the key is stored
+    PERFORM @alkstore@._check_payload(payload), @alkstore@._check_options(
+      moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+    IF serial_key IS NOT NULL THEN
+      serial_key := @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s);
+    END IF;
+  END IF;
+END $$;
+COMMENT ON FUNCTION @alkstore@.enqueue_once(
+  text, text, anycompatible, bigint, bigint, timestamptz, bigint, bigint, bigint, bigint, bigint, bigint, text, text) IS
+'Adds a job with `payload` to `queue`, unless an earlier call has used `idempotency_key` in that queue. The key outlasts
+its job. A duplicate waits for an open transaction that has used the key.
+
+- `idempotency_ttl_s`: seconds for which the key prevents duplicates. Default: 86400.
+- `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`,
+  `dead_letter_retention_s`, `serial_key`: the same as in `enqueue`.
+- `unique_key`: must be NULL.
+
+Returns the ID of the key''s first job as `job_id`, and as `added` whether this call added it.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT job_id, added FROM alkstore.enqueue_once(''emails'', ''event-7'', ''{"to": 7}'');';
+
 -- Slow path of claim: after a long scan ("walk") of the ready index, makes the next one shorter. claim.sql has the overview.
 --
 -- Changes: _job (ready), the session setting that holds the marks, and whatever _promote changes.
@@ -12870,125 +12989,6 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT alkstore.recover_claims(''emails'', ''worker-1'');';
-
--- enqueue_once adds a job unless its idempotency key is stored. A key does not depend on its job, so claims and acks do no extra work.
---
--- Changes: _idempotency_key, and the tables that enqueue changes.
--- Locks: the key's row, for which a concurrent duplicate waits. A duplicate locks nothing. At commit, some expired keys.
-
-CREATE TABLE IF NOT EXISTS @alkstore@._idempotency_key (
-  suffix   text COLLATE "C" NOT NULL,  -- the queue's `/tenant=<tenant>`, or empty; erase_tenant therefore needs no further index
-  queue    text COLLATE "C" NOT NULL,
-  key      text COLLATE "C" NOT NULL,
-  job_id   bigint,  -- NULL only during the call that adds the row
-  prune_at timestamptz NOT NULL,  -- the last second in which the key counts
-  PRIMARY KEY (suffix, queue, key)
-);
-
--- Deletes up to n expired keys of any queue.
-CREATE OR REPLACE FUNCTION @alkstore@._delete_expired_keys(n bigint, moment timestamptz) RETURNS void
-LANGUAGE plpgsql VOLATILE
-SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
-AS $$
-BEGIN
-  DELETE FROM @alkstore@._idempotency_key k WHERE k.ctid = ANY (ARRAY(
-    SELECT e.ctid FROM @alkstore@._idempotency_key e WHERE e.prune_at < moment ORDER BY e.prune_at LIMIT n FOR UPDATE SKIP LOCKED));
-END $$;
-
--- Keeps the table bounded without sweeps. _prune_locks (locks/tables.sql) explains why it runs at commit, and only in READ COMMITTED.
--- Only one new key in 32 fires it, because under an old snapshot each run passes all keys that were deleted since.
-CREATE OR REPLACE FUNCTION @alkstore@._prune_keys() RETURNS trigger
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$
-BEGIN
-  PERFORM @alkstore@._delete_expired_keys(64, @alkstore@._now()) WHERE current_setting('transaction_isolation') = 'read committed';
-  RETURN NULL;
-END $$;
-
-DO $$
-BEGIN
-  IF to_regclass('@alkstore@' || '._idempotency_key_prune') IS NULL THEN
-    CREATE INDEX _idempotency_key_prune ON @alkstore@._idempotency_key (prune_at);
-  END IF;
-  IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = '@alkstore@._idempotency_key'::regclass AND t.tgname = '_prune_keys') THEN
-    CREATE CONSTRAINT TRIGGER _prune_keys AFTER UPDATE ON @alkstore@._idempotency_key DEFERRABLE INITIALLY DEFERRED
-    FOR EACH ROW WHEN (hashint8(NEW.job_id) & 31 = 0) EXECUTE FUNCTION @alkstore@._prune_keys();
-  END IF;
-END $$;
-
--- Adds the rows that a router copies from another shard (front/move_tenant.sql). NULL deletes those of the tenant's queue.
-CREATE OR REPLACE FUNCTION @alkstore@._store_keys(name text, keys json) RETURNS void
-LANGUAGE plpgsql VOLATILE
-AS $$
-BEGIN
-  DELETE FROM @alkstore@._idempotency_key k WHERE keys IS NULL AND k.suffix = substr(name, strpos(name, '/tenant=')) AND k.queue = name;
-  INSERT INTO @alkstore@._idempotency_key AS k SELECT * FROM json_populate_recordset(NULL::@alkstore@._idempotency_key, keys)
-  ON CONFLICT (suffix, queue, key) DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at WHERE excluded.prune_at > k.prune_at;
-END $$;
-
-CREATE OR REPLACE FUNCTION @alkstore@.enqueue_once(
-  queue text, idempotency_key text, payload anycompatible, idempotency_ttl_s bigint DEFAULT NULL,
-  delay_s bigint DEFAULT NULL, run_at timestamptz DEFAULT NULL, priority bigint DEFAULT NULL,
-  expires_s bigint DEFAULT NULL, max_attempts bigint DEFAULT NULL, visibility_timeout_s bigint DEFAULT NULL,
-  backoff_base_s bigint DEFAULT NULL, dead_letter_retention_s bigint DEFAULT NULL,
-  unique_key text DEFAULT NULL, serial_key text DEFAULT NULL, OUT job_id bigint, OUT added boolean)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- A plan that was made for an empty table would read all keys.
-SET enable_seqscan = off SET enable_bitmapscan = off
-AS $$
-DECLARE
-  moment timestamptz := @alkstore@._now();
-  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
-  place tid;
-  is_expired boolean;
-BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
-  idempotency_key := @alkstore@._check_name('idempotency_key', idempotency_key);
-  idempotency_ttl_s := coalesce(@alkstore@._check_option('idempotency_ttl_s', idempotency_ttl_s, 1), 86400);
-  IF unique_key IS NOT NULL THEN
-    RAISE EXCEPTION 'invalid_option: idempotency_key cannot be combined with unique_key'
-      USING ERRCODE = 'AK003', HINT = 'A duplicate by unique_key gets no job that the idempotency key could refer to.';
-  END IF;
-  LOOP
-    INSERT INTO @alkstore@._idempotency_key AS k
-    VALUES (own_suffix, enqueue_once.queue, idempotency_key, NULL, moment + make_interval(secs => idempotency_ttl_s))
-    ON CONFLICT DO NOTHING RETURNING k.ctid INTO place;
-    added := FOUND;
-    EXIT WHEN added;
-    SELECT k.ctid, k.job_id, k.prune_at < moment INTO place, job_id, is_expired FROM @alkstore@._idempotency_key k
-    WHERE k.suffix = own_suffix AND k.queue = enqueue_once.queue AND k.key = idempotency_key;
-    EXIT WHEN NOT is_expired;
-    DELETE FROM @alkstore@._idempotency_key k WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key AND (k.prune_at < moment) IS TRUE;
-  END LOOP;
-  IF added THEN
-    job_id := @alkstore@.enqueue(
-      queue, payload, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
-      NULL, serial_key);
-    UPDATE @alkstore@._idempotency_key k SET job_id = enqueue_once.job_id WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key;
-  ELSE  -- an error must not depend on whether the key is stored
-    PERFORM @alkstore@._check_payload(payload), @alkstore@._check_options(
-      moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
-    IF serial_key IS NOT NULL THEN
-      serial_key := @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s);
-    END IF;
-  END IF;
-END $$;
-COMMENT ON FUNCTION @alkstore@.enqueue_once(
-  text, text, anycompatible, bigint, bigint, timestamptz, bigint, bigint, bigint, bigint, bigint, bigint, text, text) IS
-'Adds a job with `payload` to `queue`, unless an earlier call has used `idempotency_key` in that queue. The key outlasts
-its job. A duplicate waits for an open transaction that has used the key.
-
-- `idempotency_ttl_s`: seconds for which the key prevents duplicates. Default: 86400.
-- `delay_s`, `run_at`, `priority`, `expires_s`, `max_attempts`, `visibility_timeout_s`, `backoff_base_s`,
-  `dead_letter_retention_s`, `serial_key`: the same as in `enqueue`.
-- `unique_key`: must be NULL.
-
-Returns the ID of the key''s first job as `job_id`, and as `added` whether this call added it.
-
-Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
-
-Example:
-  SELECT job_id, added FROM alkstore.enqueue_once(''emails'', ''event-7'', ''{"to": 7}'');';
 
 -- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,
 -- outbox_cancel and outbox_sweep_expired.
