@@ -37,10 +37,10 @@ def test_ctrl_c_during_a_database_call_leaves_no_job_claimed(
     finished: set[int] = set()
     add = Completer.add
 
-    def record_outcome(completer: Completer, outcome: Outcome) -> bool:
+    def record_outcome(completer: Completer, outcome: Outcome, *args) -> bool:
         if outcome.call == "ack":
             finished.add(outcome.claimed.job.id)
-        return add(completer, outcome)
+        return add(completer, outcome, *args)
 
     monkeypatch.setattr(Completer, "add", record_outcome)
     with pytest.raises(KeyboardInterrupt):
