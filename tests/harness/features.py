@@ -298,9 +298,14 @@ def _turns(db: _Database) -> None:
     db.call("claim_next", queue="used turns", worker_id="used")
 
 
+def _idempotency_keys(db: _Database) -> None:
+    db.call("enqueue_once", queue="used once", idempotency_key="used", payload="1")
+
+
 _FEATURES = [
     ("0.1.0", _jobs),
     ("0.23.0", _turns),
+    ("0.23.0", _idempotency_keys),
     ("0.1.0", _schedules),
     ("0.3.0", _keys_and_pauses),
     ("0.3.0", _streams),

@@ -27,7 +27,8 @@ PIP, INSTALL, PLAIN_SQL, PIPE, _PGOPTIONS, OTHER_SCHEMA = blocks(PAGE, "sh")
 
 
 def test_every_block_is_in_a_tested_language() -> None:
-    assert {kind for kind, _ in BLOCK.findall(PAGE)} == {"sh", "sql"}
+    # The page says that CI does not test its recipe for pg_tle.
+    assert {kind for kind, text in BLOCK.findall(PAGE) if "pgtle." not in text} == {"sh", "sql"}
 
 
 def test_the_table_lists_every_extra() -> None:
