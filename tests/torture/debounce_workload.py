@@ -49,7 +49,8 @@ class Debouncer(Actor):
         """Send an event that other producers may be sending too. Its job shares this queue."""
         key = f"{self.round} {int(time.time())}"
         token = f"{self.round} {self.journal.actor} {self.journal.calls}"
-        arguments = DEBOUNCED_QUEUE, key, json.dumps(token), OPTIONS
+        options = OPTIONS | {"idempotency_ttl_s": 2**31 - 1}  # The clock jumps.
+        arguments = DEBOUNCED_QUEUE, key, json.dumps(token), options
         self.call("send_once", lambda: self.driver.enqueue_once(*arguments), key=key, token=token)
 
     def claim_newest(self) -> list[Row]:

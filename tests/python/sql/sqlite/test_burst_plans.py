@@ -60,7 +60,12 @@ POSTGRES_ONLY = {
 NESTED_CALL = r"alkstore\.(\w+\(.*?\))"
 NUMBERS = {"job_id", "child_id", "attempt"}
 # These tables hold only the result of the latest call.
-RESULTS = {"__alkstore_claimed", "__alkstore_claim_stop", "__alkstore_gathered"}
+RESULTS = {
+    "__alkstore_claimed",
+    "__alkstore_claim_stop",
+    "__alkstore_gathered",
+    "__alkstore_enqueued_once",
+}
 CALLS = [call for call in bursts.CALLS if call.partition("(")[0] not in POSTGRES_ONLY]
 CALLS.remove("ack_with_results('q', '{}', '{}', '{}')")  # a row cannot be an empty batch
 
