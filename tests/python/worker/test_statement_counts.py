@@ -3,6 +3,7 @@
 import logging
 import re
 from contextlib import closing
+from functools import partial
 from itertools import count
 from math import inf
 from urllib.parse import urlsplit
@@ -14,6 +15,7 @@ from alkstore.tasks import App
 from alkstore.worker import completer
 from alkstore.worker.in_flight import InFlight
 from tests.harness.proxy import Proxy
+from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S
 
 JOBS = 1000
@@ -87,8 +89,15 @@ def test_an_enqueue_is_one_statement_however_many_tasks_it_has(app, messages):
     @app.task(name="job")
     def job(n: int) -> None: ...
 
+    def await_enqueues(number):
+        """The proxy reports a message only after it has forwarded it."""
+        enqueues = partial(filter, lambda message: b"alkstore.enqueue" in message.sql, messages)
+        until(lambda: min(statements_and_commits([*enqueues()])) >= number)
+
     job.enqueue(0)
+    await_enqueues(1)
     messages.clear()
     job.enqueue(1)
     job.enqueue_batch(job.prepare(n) for n in range(JOBS))
+    await_enqueues(2)
     assert statements_and_commits(messages) == (2, 2)
