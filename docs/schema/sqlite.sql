@@ -5292,4 +5292,4 @@ BEGIN
   SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_unsubscribe');
 END;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.23.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.24.0';
