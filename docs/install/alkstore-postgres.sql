@@ -69,14 +69,15 @@ BEGIN
           _status_parent, _status_pkey, _status_prune, _task_activity_age, _task_activity_pkey, _turn_pkey}'::pg_catalog.name[]),
         ('type', '{child_result, claim_result, claimed_job, fired_schedule, job_status, parent_job, settled_job,
           stream_event}'::pg_catalog.name[]),
-        ('view', '{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_history,
-          _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules, _doctor_server,
-          _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due,
-          _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_serial_key,
-          _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history, batches, child_jobs, consumers,
-          dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs, limit_usage, limits, live_job_details,
-          locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details, schedule_status, schedules,
-          shared_limits, streams, task_activity, task_stats, tenant_stats, workers}'::pg_catalog.name[]),
+        ('view', '{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_failing,
+          _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules,
+          _doctor_server, _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death,
+          _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
+          _jobs_by_serial_key, _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history, batches,
+          child_jobs, consumers, dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs, limit_usage,
+          limits, live_job_details, locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details,
+          schedule_status, schedules, shared_limits, streams, task_activity, task_stats, tenant_stats,
+          workers}'::pg_catalog.name[]),
         ('trigger', '{_check_dump, _place_batch, _prune_keys, _prune_locks, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
@@ -1149,8 +1150,8 @@ AS $$
       dead_job_details, finished_job_details, queue_stats, schedules, schedule_details, schedule_status, planned_runs,
       locks, streams, consumers, doctor, workers, activity, task_activity, task_stats, backlog_history, _doctor_jobs,
       _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id,
-      _jobs_by_notice, _jobs_by_queue_death, _jobs_by_serial_key, _now, _postponed_parents, _rights, _summarize_durations,
-      _task_name}'::text[]),
+      _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _now, _postponed_parents, _rights,
+      _summarize_durations, _task_name}'::text[]),
     ('operator', '{notify_default, set_notify_default, cancel, reschedule, revive, discard, pause, resume, cancel_batch,
       set_history, purge_history, set_dead_notice, erase_tenant, set_limit, set_shared_limit, outbox_cancel, unsubscribe,
       set_payload_limit}'::text[]),
@@ -3138,7 +3139,7 @@ BEGIN
     INSERT INTO @alkstore@._job (
       queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
       created_at, run_at, ready, due_at, notice)
-    VALUES (notice_queue, dead.report, 0, 3, 300, 5, dead.dead_letter_retention_s, moment, moment, true, '-infinity', true);
+    VALUES (notice_queue, dead.report, 0, 20, 300, 5, dead.dead_letter_retention_s, moment, moment, true, '-infinity', true);
   END LOOP;
   IF FOUND THEN
     notice_queue := @alkstore@._wake(notice_queue);
@@ -11270,6 +11271,11 @@ COMMENT ON VIEW @alkstore@.queue_stats IS
 Example:
   SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
 
+-- Counts the retrying jobs of each queue, which queue_stats includes in `delayed`. The Python package reads this view, so keep its
+-- name and columns. Without it, a router would fetch every job for this count.
+CREATE OR REPLACE VIEW @alkstore@._jobs_by_retry AS
+SELECT j.queue, count(*) AS jobs FROM @alkstore@.jobs j WHERE j.attempts > j.released AND j.condition = 'delayed' GROUP BY j.queue;
+
 -- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back. Both leave
 -- out the rows of limits/shared_limit.sql, which shared_limits shows.
 CREATE OR REPLACE VIEW @alkstore@.limits AS
@@ -11716,7 +11722,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
   -- Generated by make generate: last upgrade step
-  last_step int[] := '{0, 23, 0}'::int[];
+  last_step int[] := '{0, 24, 0}'::int[];
   -- End of generated lines
   dumped int[] := ARRAY[NEW.value / 1000000, NEW.value / 1000 % 1000, NEW.value % 1000]::int[];
   installed int[] := string_to_array(@alkstore@.version(), '.')::int[];
@@ -11937,6 +11943,67 @@ FROM (
       SELECT s.attempt = -j.attempts OR starts_with(j.retry_error, s.result_error || ';') FROM @alkstore@._status s WHERE s.job_id = j.id)) d
   GROUP BY d.base, d.reason) r
 GROUP BY r.base;
+
+-- The finding about failing jobs, for ../doctor.sql. The contract's clause doctor-failing has the thresholds.
+--
+-- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
+-- share of attempts that fail.
+--
+-- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow.
+-- - `tasks` sums them up. Messages often contain IDs, so the usual error is chosen by its first word.
+-- - `task_reports` has the latest periods of each task that cover ten attempts, so that earlier successes do not hide a bad deploy.
+CREATE OR REPLACE VIEW @alkstore@._doctor_failing AS
+WITH sample AS MATERIALIZED (
+  SELECT
+    f.base, f.id, f.failures, f.total, coalesce(left(@alkstore@._task_name(j.payload), 200), '') COLLATE "C" AS task,
+    split_part(left(j.retry_error, 100), chr(10), 1) AS error
+  FROM (
+    SELECT f.*, count(*) OVER (PARTITION BY f.base) AS total, row_number() OVER (PARTITION BY f.base ORDER BY f.failures DESC, f.id DESC) AS place
+    FROM (
+      SELECT split_part(j.queue, '/tenant=', 1) AS base, j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
+      FROM @alkstore@._job j WHERE j.attempts > j.released AND (j.retry_error IS NOT NULL OR NOT j.lapsed)) f
+    WHERE f.failures > 0) f
+  JOIN @alkstore@._job j USING (id) WHERE f.place <= 1000
+),
+tasks AS MATERIALIZED (
+  SELECT
+    s.base, s.task, s.total, count(*) AS jobs, sum(least(s.failures, 5)) AS failures, max(s.id) - min(s.id) AS id_span,
+    (array_agg(s.error ORDER BY s.alike DESC, s.same DESC, s.error))[1] AS error
+  FROM (
+    SELECT
+      s.*, count(s.error) OVER (PARTITION BY s.base, s.task, split_part(s.error, ' ', 1)) AS alike,
+      count(*) OVER (PARTITION BY s.base, s.task, s.error) AS same
+    FROM sample s) s
+  GROUP BY 1, 2, 3
+),
+task_reports AS MATERIALIZED (
+  SELECT a.queue AS base, a.task, sum(a.done) AS done, sum(a.retried + a.failed) AS failed
+  FROM (
+    SELECT
+      a.queue, a.task, a.done, a.retried, a.failed,
+      sum(a.done + a.retried + a.failed) OVER (PARTITION BY a.queue, a.task ORDER BY a.started_at DESC, a.period_s) AS since
+    FROM @alkstore@._task_activity a WHERE (a.queue, a.task) IN (SELECT t.base, t.task FROM tasks t)) a
+  WHERE a.since < 10 + a.done + a.retried + a.failed GROUP BY 1, 2
+),
+queue_reports AS MATERIALIZED (
+  SELECT a.queue AS base, sum(a.done) AS done, sum(a.retried + a.failed) AS failed
+  FROM @alkstore@._activity a WHERE a.minute > (SELECT @alkstore@._now()) - interval '2 minutes' GROUP BY 1
+)
+SELECT
+  'warning' AS severity, 'failing jobs' AS finding, f.base AS subject, NULL::timestamptz AS since,
+  f.total || CASE f.total WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' being retried: ' || string_agg(
+    CASE f.task WHEN '' THEN 'attempts fail' ELSE 'task ' || f.task || ' fails' END || ' with ' || coalesce(f.error, 'no error message'),
+    '; ' ORDER BY f.place) AS detail,
+  'SELECT job_id, task, retry_error FROM %1$s.live_job_details WHERE queue = %2$s AND attempts > released ORDER BY attempts DESC LIMIT 100;'
+  '  -- fix the cause before the jobs run out of attempts' AS remedy
+FROM (
+  SELECT t.*, row_number() OVER (PARTITION BY t.base ORDER BY t.jobs DESC, t.task) AS place
+  FROM tasks t LEFT JOIN task_reports r USING (base, task) LEFT JOIN queue_reports q USING (base)
+  WHERE t.failures >= 5 AND (
+    1.5 * coalesce(r.failed, q.failed) >= greatest(1, coalesce(r.done, q.done)) OR q.failed >= greatest(5, 9 * q.done)
+    OR (t.jobs >= 3 AND t.failures >= greatest(10, 2 * t.jobs) OR t.jobs >= 50 AND t.id_span < 2 * t.jobs)
+      AND (r.done > 10 * t.jobs AND q.done > 10 * t.jobs) IS NOT TRUE)) f
+WHERE f.place <= 5 GROUP BY f.base, f.total;
 
 -- The finding about silent workers, for ../doctor.sql. It cannot be part of _doctor_claims: Citus has copied that view to its nodes,
 -- where _activity does not exist.
@@ -12363,7 +12430,10 @@ FROM behind b
 WHERE b.finding = 'falls behind' AND (b.has_idle OR b.waits > interval '5 minutes') AND b.queue NOT IN (SELECT f.base FROM flood f)
 UNION ALL
 SELECT
-  'warning', 'flooding tenant', f.queue, f.since, format('behind: one tenant has %s of the %s jobs that are ready to run', f.claimable, f.total),
+  'warning', 'flooding tenant', f.queue, f.since,
+  format('behind: one tenant has %s of the %s jobs that are ready to run', f.claimable, f.total) || coalesce((
+    SELECT ', within its limit of ' || l.rate || ' per ' || l.per_s || ' s' FROM @alkstore@.limits l
+    WHERE l.queue IN (f.queue, f.base || '/tenant=') ORDER BY l.queue DESC LIMIT 1), ''),
   'SELECT task, count(*) FROM %1$s.live_job_details WHERE full_queue = %2$s GROUP BY task;  -- '
     || CASE WHEN f.base IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) THEN ''
       ELSE 'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ' END
@@ -12563,6 +12633,7 @@ BEGIN
   RETURN QUERY TABLE @alkstore@._doctor_history;
   RETURN QUERY TABLE @alkstore@._doctor_batches;
   RETURN QUERY TABLE @alkstore@._doctor_declined;
+  RETURN QUERY TABLE @alkstore@._doctor_failing;
   RETURN QUERY TABLE @alkstore@._doctor_workers;
   RETURN QUERY SELECT * FROM @alkstore@._doctor_sequences(highest_job_id);
 END $$;
@@ -13940,7 +14011,8 @@ BEGIN
       ('{0, 23, 0}', 'EXECUTE ON FUNCTION', 'claim_next', '{claim, claim_with_capacity, claim_with_key_prefetch}'),
       ('{0, 23, 0}', 'EXECUTE ON FUNCTION', 'ack_jobs', '{ack, ack_batch, settle_batch}'),
       ('{0, 23, 0}', 'SELECT ON', '_idempotency_key', '{_job}'),
-      ('{0, 23, 0}', 'SELECT ON', '_turn', '{_job}')
+      ('{0, 23, 0}', 'SELECT ON', '_turn', '{_job}'),
+      ('{0, 24, 0}', 'SELECT ON', '_jobs_by_retry', '{queue_stats}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

@@ -129,7 +129,7 @@ CREATE TRIGGER __alkstore_check_payload_call INSTEAD OF INSERT ON __alkstore_che
 WHEN typeof(NEW.payload) NOT IN ('text', 'integer') OR length(CAST(NEW.payload AS BLOB)) > 67108864
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
 BEGIN
-  INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_refuse_payload VALUES (NEW.payload);
 END;
 
 CREATE VIEW __alkstore_refuse_payload(payload) AS SELECT NULL WHERE 0;
@@ -524,7 +524,7 @@ CREATE VIEW __alkstore_end_batch(id, state) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
 WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
 BEGIN
-  INSERT INTO __alkstore_delete_batch(id, state) VALUES (NEW.id, NEW.state);
+  INSERT INTO __alkstore_delete_batch VALUES (NEW.id, NEW.state);
 END;
 
 CREATE VIEW __alkstore_delete_batch(id, state) AS SELECT NULL, NULL WHERE 0;
@@ -539,7 +539,7 @@ BEGIN
       (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
     FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
   WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
-  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
+  INSERT INTO __alkstore_forget_child SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
 END;
 
@@ -578,7 +578,7 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: the progress is larger than the limit of 8192 bytes')
   WHERE length(CAST(NEW.progress AS BLOB)) > 8192;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.progress, 0));
+  INSERT INTO __alkstore_check_payload VALUES (coalesce(NEW.progress, 0));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_save_status(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
@@ -591,7 +591,7 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: the result is larger than the limit of 1048576 bytes')
   WHERE length(CAST(NEW.result AS BLOB)) > 1048576;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (coalesce(NEW.result, 0));
+  INSERT INTO __alkstore_check_payload VALUES (coalesce(NEW.result, 0));
   SELECT RAISE(ABORT, 'AK003 invalid_option: the queue records no history, so it cannot keep a result; call alkstore_set_history first')
   WHERE (NEW.result NOTNULL OR NOT EXISTS (SELECT 1 FROM alkstore_child_jobs WHERE job_id = NEW.job_id)) AND coalesce(
     (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue),
@@ -635,7 +635,7 @@ CREATE VIEW __alkstore_end_status(id, state, is_needed) AS SELECT NULL, NULL, NU
 CREATE TRIGGER __alkstore_end_status_call INSTEAD OF INSERT ON __alkstore_end_status
 WHEN (SELECT state IS NULL FROM __alkstore_status WHERE id = NEW.id) OR NEW.is_needed
 BEGIN
-  INSERT INTO __alkstore_keep_status(id, state) VALUES (NEW.id, NEW.state);
+  INSERT INTO __alkstore_keep_status VALUES (NEW.id, NEW.state);
 END;
 
 CREATE VIEW __alkstore_keep_status(id, state) AS SELECT NULL, NULL WHERE 0;
@@ -674,10 +674,10 @@ CREATE VIEW __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
 CREATE TRIGGER __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
 WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
 BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
+  INSERT INTO alkstore_enqueue(queue, payload, max_attempts, dead_letter_retention_s)
   SELECT
     s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at),
-    d.dead_letter_retention_s
+    20, d.dead_letter_retention_s
   FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
     substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
@@ -693,7 +693,7 @@ BEGIN
   INSERT INTO __alkstore_job_2 (
     id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
     created_at, run_at, ready, due_at)
-  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
+  SELECT e.job_id, e.queue, e.payload, 0, 20, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
   FROM alkstore_enqueue e, __alkstore_clock c;
   DELETE FROM alkstore_enqueue WHERE job_id > 0;
 END;
@@ -722,7 +722,7 @@ BEGIN
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
-  INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_send_notice VALUES (NEW.id);
 END;
 
 CREATE TABLE __alkstore_paused_queue (queue TEXT PRIMARY KEY) WITHOUT ROWID;
@@ -868,17 +868,16 @@ WHEN NEW.job_id <> -1
   OR typeof(NEW.payload) <> 'text' OR length(CAST(NEW.payload AS BLOB)) > 2000
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(NEW.payload)
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
   WHERE NEW.outbox IS NOT NULL
     AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
   -- In a BEFORE trigger, an ID that SQLite has not assigned yet reads as -1.
   SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
   VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
-  INSERT INTO __alkstore_check_options(
-    delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  INSERT INTO __alkstore_check_options
   VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
@@ -939,7 +938,7 @@ WHEN EXISTS (
     SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
     WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
 BEGIN
-  INSERT INTO __alkstore_move(id, ready, now)
+  INSERT INTO __alkstore_move
   SELECT id, ready, NEW.now FROM (
     SELECT id, CASE
         WHEN claim_expires_at < NEW.now AND attempts - released >= max_attempts THEN NULL
@@ -1018,7 +1017,7 @@ CREATE VIEW alkstore_claim(queue, worker_id, n, outbox) AS SELECT NULL, NULL, NU
 
 CREATE TRIGGER __alkstore_claim_check INSTEAD OF INSERT ON alkstore_claim
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
   -- Without a WHERE clause, SQLite would write a page even if the table is empty, which wakes idle workers.
@@ -1043,7 +1042,7 @@ BEGIN
     due_at = NEW.now + visibility_timeout_s + 1
   WHERE id = NEW.id AND claim_expires_at IS NULL;
   SELECT RAISE(IGNORE) WHERE changes() = 1;
-  INSERT INTO __alkstore_take_over(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_take_over VALUES (NEW.id, NEW.worker_id, NEW.now);
 END;
 
 CREATE VIEW __alkstore_take_over(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -1068,9 +1067,9 @@ CREATE TRIGGER __alkstore_claim_call INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue)
   AND (NEW.admitted OR NOT instr(NEW.queue, '/tenant=') AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_promote(queue, now) VALUES (NEW.queue, NEW.now);
+  INSERT INTO __alkstore_promote VALUES (NEW.queue, NEW.now);
 
-  INSERT INTO __alkstore_take(id, worker_id, now)
+  INSERT INTO __alkstore_take
   SELECT id, NEW.worker_id, NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
   WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
@@ -1119,7 +1118,7 @@ CREATE VIEW __alkstore_admit(queue, worker_id, n, now) AS SELECT NULL, NULL, NUL
 CREATE TRIGGER __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
+  INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
   VALUES (
     NEW.queue, NEW.worker_id,
@@ -1131,7 +1130,7 @@ BEGIN
       ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
     END,
     NEW.now, 1);
-  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 
 CREATE VIEW __alkstore_admit_shared(queue, worker_id, n, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -1176,7 +1175,7 @@ END;
 CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+  INSERT INTO __alkstore_admit_shared VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 
 CREATE TABLE __alkstore_receipt (
@@ -1215,7 +1214,7 @@ BEGIN
     NEW.instance, NEW.queue, NEW.request, coalesce(max(j.claim_expires_at), (SELECT now FROM __alkstore_clock)) + 3600,
     json_group_object(CAST(j.id AS TEXT), j.attempts)
   FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id;
-  INSERT INTO __alkstore_delete_receipt(id)
+  INSERT INTO __alkstore_delete_receipt
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_kept
   WHERE kept_until < (SELECT now FROM __alkstore_clock)
   ORDER BY kept_until
@@ -1227,10 +1226,10 @@ CREATE VIEW alkstore_find_claims(queue, instance, request, peek) AS SELECT NULL,
 CREATE TRIGGER __alkstore_find_claims_call INSTEAD OF INSERT ON alkstore_find_claims
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_request(instance, request) VALUES (NEW.instance, NEW.request);
+  INSERT INTO __alkstore_check_request VALUES (NEW.instance, NEW.request);
   INSERT INTO __alkstore_check_option VALUES ('peek', NEW.peek, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_add_receipt(instance, queue, request)
+  INSERT INTO __alkstore_add_receipt
   SELECT NEW.instance, NEW.queue, NEW.request
   WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
     AND NOT EXISTS (
@@ -1251,7 +1250,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_with_capacity_check INSTEAD OF INSERT ON alkstore_claim_with_capacity
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
   INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
@@ -1315,7 +1314,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_allowed_call INSTEAD OF INSERT ON __alkstore_offer_allowed
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
+  INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, coalesce(NEW.shared, NEW.n));
   INSERT INTO __alkstore_claim_fitting(queue, worker_id, n, allowed, shared, room, capacity, idle, keys_may_wait, now)
   VALUES (
     NEW.queue, NEW.worker_id,
@@ -1340,8 +1339,8 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_offer_once_call INSTEAD OF INSERT ON __alkstore_offer_once
 BEGIN
-  INSERT INTO __alkstore_check_request(instance, request) SELECT NEW.instance, NEW.request WHERE coalesce(NEW.instance, NEW.request) IS NOT NULL;
-  INSERT INTO __alkstore_set_claim_stop(reason)
+  INSERT INTO __alkstore_check_request SELECT NEW.instance, NEW.request WHERE coalesce(NEW.instance, NEW.request) IS NOT NULL;
+  INSERT INTO __alkstore_set_claim_stop
   SELECT 'duplicate' FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request LIMIT 1;
   SELECT RAISE(IGNORE) FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request
@@ -1357,9 +1356,9 @@ BEGIN
     iif(instr(NEW.queue, '/tenant='), NULL, NEW.queue || '/tenant>'), now
   FROM __alkstore_clock WHERE NEW.takes_turns;
   SELECT RAISE(IGNORE) WHERE NEW.instance IS NULL OR NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
-  INSERT INTO __alkstore_delete_receipt(id)
+  INSERT INTO __alkstore_delete_receipt
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
-  INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
+  INSERT INTO __alkstore_add_receipt VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 
 CREATE VIEW __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
@@ -1375,9 +1374,9 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_claim_fitting
 BEGIN
-  INSERT INTO __alkstore_promote(queue, now) VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
+  INSERT INTO __alkstore_promote VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
 
-  INSERT INTO __alkstore_take(id, worker_id, now)
+  INSERT INTO __alkstore_take
   SELECT id, NEW.worker_id, NEW.now FROM __alkstore_claimable
   WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
   ORDER BY priority DESC, run_at, id
@@ -1408,7 +1407,7 @@ BEGIN
   END;
 
   -- If the claim took fewer jobs than it could have, the next claimable job is the one that did not fit.
-  INSERT INTO __alkstore_set_claim_stop(reason)
+  INSERT INTO __alkstore_set_claim_stop
   VALUES ((
     SELECT CASE
       WHEN taken >= NEW.n THEN NULL
@@ -1422,7 +1421,7 @@ BEGIN
     END
     FROM (SELECT count(*) AS taken FROM __alkstore_claimed)));
   SELECT RAISE(IGNORE) WHERE NEW.allowed IS NULL;
-  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 
 CREATE VIEW alkstore_claim_with_key_prefetch(queue, worker_id, n, capacity, idle, instance, request, outbox) AS
@@ -1430,7 +1429,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_with_key_prefetch_check INSTEAD OF INSERT ON alkstore_claim_with_key_prefetch
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_option(name, value) VALUES ('n', NEW.n);
   INSERT INTO __alkstore_check_option VALUES ('capacity', NEW.capacity, 0, 2147483647);
@@ -1535,7 +1534,7 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+  INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;
 
 CREATE VIEW __alkstore_release(id, delay_s) AS SELECT NULL, NULL WHERE 0;
@@ -1611,7 +1610,7 @@ BEGIN
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
       AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
-  INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
+  INSERT INTO __alkstore_settle
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
 END;
 
@@ -1645,7 +1644,7 @@ END;
 
 CREATE TRIGGER __alkstore_settle_release INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'release'
 BEGIN
-  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+  INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;
 
 CREATE TRIGGER __alkstore_settle_heartbeat INSTEAD OF INSERT ON __alkstore_settle WHEN NEW.outcome = 'heartbeat'
@@ -1663,25 +1662,25 @@ BEGIN
     substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
   WHERE id = NEW.job_id;
   INSERT INTO __alkstore_save_status(id, queue, result_attempt, error) VALUES (NEW.job_id, NEW.queue, -NEW.attempt, substr(NEW.error, 1, 65536));
-  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+  INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;
 
 CREATE VIEW alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_cancel_call INSTEAD OF INSERT ON alkstore_cancel
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
-  INSERT INTO __alkstore_cancel(id) VALUES (NEW.job_id);
+  INSERT INTO __alkstore_cancel VALUES (NEW.job_id);
 END;
 
 CREATE VIEW __alkstore_cancel(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
 BEGIN
-  INSERT INTO __alkstore_before_cancel(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_before_cancel VALUES (NEW.id);
   DELETE FROM __alkstore_key WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   DELETE FROM __alkstore_payload WHERE id = NEW.id;
@@ -1724,7 +1723,7 @@ BEGIN
         AND (cancelled_at IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.job_id))) AS done) s
   WHERE (0, s.done) <> (SELECT cancelled, done FROM alkstore_cancelled)
   ON CONFLICT (id) DO UPDATE SET cancelled = 0, done = excluded.done;
-  INSERT INTO __alkstore_cancel_batch(id, n)
+  INSERT INTO __alkstore_cancel_batch
   SELECT CAST(NEW.job_id + 0 AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000) FROM alkstore_cancelled WHERE NOT done;
 END;
 
@@ -1738,10 +1737,10 @@ CREATE VIEW __alkstore_cancel_batch(id, n) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_cancel_batch_call INSTEAD OF INSERT ON __alkstore_cancel_batch
 BEGIN
-  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_mark_batch VALUES (NEW.id);
   INSERT INTO __alkstore_batch_move(action, next_id)
   SELECT 'cancel', NEW.id WHERE NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id);
-  INSERT INTO __alkstore_walk_batch(root_id, n)
+  INSERT INTO __alkstore_walk_batch
   SELECT NEW.id, NEW.n FROM (
     WITH RECURSIVE moves(remaining) AS (
       SELECT 4 * min(NEW.n, 100000, 1 + max(0, coalesce((SELECT max(id) FROM __alkstore_child), 0) - NEW.id))
@@ -1797,7 +1796,7 @@ CREATE VIEW __alkstore_batch_move(action, root_id, at_id, next_id) AS SELECT NUL
 
 CREATE TRIGGER __alkstore_batch_move_enter INSTEAD OF INSERT ON __alkstore_batch_move WHEN NEW.action = 'enter'
 BEGIN
-  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.next_id);
+  INSERT INTO __alkstore_mark_batch VALUES (NEW.next_id);
   UPDATE __alkstore_batch SET at_id = NEW.next_id, after_id = 0 WHERE id = NEW.root_id;
 END;
 
@@ -1814,8 +1813,8 @@ BEGIN
       UNION ALL
       SELECT parent, (SELECT parent_id FROM __alkstore_batch WHERE id = up.id), depth + 1 FROM up WHERE id > NEW.root_id AND depth < 33)
     SELECT 1 FROM up WHERE id = NEW.root_id OR depth = 33 AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = parent) IS NOT NULL);
-  INSERT INTO __alkstore_mark_batch(id) SELECT parent_id FROM __alkstore_child WHERE id = NEW.next_id AND NEW.action = 'search';
-  INSERT INTO __alkstore_cancel(id) VALUES (NEW.next_id);
+  INSERT INTO __alkstore_mark_batch SELECT parent_id FROM __alkstore_child WHERE id = NEW.next_id AND NEW.action = 'search';
+  INSERT INTO __alkstore_cancel VALUES (NEW.next_id);
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;
 
@@ -1825,7 +1824,7 @@ BEGIN
     SELECT dead + sum(outcome = 'dead'), cancelled + sum(outcome = 'cancelled') FROM (
       SELECT outcome FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16))
   WHERE id = NEW.at_id;
-  INSERT INTO __alkstore_forget_child(id)
+  INSERT INTO __alkstore_forget_child
   SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.at_id ORDER BY outcome LIMIT 16;
 END;
 
@@ -1837,7 +1836,7 @@ BEGIN
   WHERE id = NEW.root_id AND NEW.at_id <> NEW.root_id;
   UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.at_id AND NEW.action = 'unmark';
   SELECT RAISE(IGNORE) WHERE NEW.action <> 'finish';
-  INSERT INTO __alkstore_cancel(id) VALUES (NEW.at_id);
+  INSERT INTO __alkstore_cancel VALUES (NEW.at_id);
   UPDATE __alkstore_cancelled SET cancelled = cancelled + 1 WHERE id = 1;
 END;
 
@@ -1907,7 +1906,7 @@ CREATE TRIGGER __alkstore_replace_job_check INSTEAD OF INSERT ON alkstore_replac
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_name VALUES ('unique_key', NEW.unique_key);
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
   INSERT INTO __alkstore_check_option VALUES ('max_delay_s', NEW.max_delay_s, 0, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: max_delay_s requires delay_s') WHERE NEW.max_delay_s IS NOT NULL AND NEW.delay_s IS NULL;
@@ -2047,7 +2046,7 @@ CREATE VIEW alkstore_sweep_expired(queue, outbox, n) AS SELECT NULL, NULL, NULL 
 
 CREATE TRIGGER __alkstore_sweep_expired_check INSTEAD OF INSERT ON alkstore_sweep_expired
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   INSERT INTO __alkstore_check_option VALUES ('batch size', NEW.n, 1, 2147483647);
   INSERT INTO __alkstore_sweep_expired(queue, mark, n, now)
   SELECT coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue),
@@ -2113,7 +2112,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_sweep_step_call INSTEAD OF INSERT ON __alkstore_sweep_step
 WHEN NEW.expired + NEW.pruned > 0
 BEGIN
-  INSERT INTO __alkstore_forget_status(id, until)
+  INSERT INTO __alkstore_forget_status
   SELECT id, (SELECT until FROM __alkstore_awaited WHERE id = r.id)
   FROM __alkstore_status r INDEXED BY __alkstore_status_prune
   WHERE queue = NEW.queue AND prune_at < NEW.now
@@ -2127,7 +2126,7 @@ BEGIN
       SELECT 1 FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune WHERE queue = NEW.queue AND prune_at < NEW.now
       LIMIT NEW.pruned));
 
-  INSERT INTO __alkstore_forget_batch(id)
+  INSERT INTO __alkstore_forget_batch
   SELECT id
   FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
   WHERE queue = NEW.queue AND prune_at < NEW.now
@@ -2138,7 +2137,7 @@ BEGIN
       UNION ALL
       SELECT 1 FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune WHERE queue = NEW.queue AND prune_at < NEW.now LIMIT NEW.pruned));
 
-  INSERT INTO __alkstore_forget_attempt(id, until)
+  INSERT INTO __alkstore_forget_attempt
   SELECT rowid, (SELECT until FROM __alkstore_awaited WHERE id = job_id AND outcome = 'done')
   FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
   WHERE queue = NEW.queue AND prune_at < NEW.now
@@ -2239,7 +2238,7 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('idempotency_key', NEW.idempotency_key);
   INSERT INTO __alkstore_check_option VALUES ('idempotency_ttl_s', NEW.idempotency_ttl_s, 1, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: idempotency_key cannot be combined with unique_key') WHERE NEW.unique_key IS NOT NULL;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys VALUES (NULL, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
   INSERT INTO __alkstore_check_options VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
@@ -2357,10 +2356,10 @@ CREATE VIEW __alkstore_claim_job(id, queue, worker_id, now) AS SELECT NULL, NULL
 
 CREATE TRIGGER __alkstore_claim_job_call INSTEAD OF INSERT ON __alkstore_claim_job
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, 1);
+  INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, 1);
   SELECT RAISE(IGNORE) FROM __alkstore_allowance WHERE queue = NEW.queue AND jobs < 1;
-  INSERT INTO __alkstore_take(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
-  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+  INSERT INTO __alkstore_take VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 
 CREATE VIEW alkstore_active_tenants(queue, tenant_queue) AS
@@ -2451,7 +2450,7 @@ CREATE VIEW __alkstore_scan_tenant(queue, name, step, max_changes, now) AS SELEC
 
 CREATE TRIGGER __alkstore_scan_tenant_call INSTEAD OF INSERT ON __alkstore_scan_tenant
 BEGIN
-  INSERT INTO __alkstore_promote(queue, now) SELECT NEW.name, NEW.now
+  INSERT INTO __alkstore_promote SELECT NEW.name, NEW.now
   WHERE total_changes() < NEW.max_changes AND NEW.name <> NEW.queue || '/tenant=__alkstore_notices'
     AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.name);
   INSERT INTO __alkstore_turn(queue, served, scanned_at) SELECT NEW.queue, NEW.queue, NEW.now WHERE NEW.step IN (0, 50, 1000)
@@ -2616,7 +2615,7 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner <> NEW.owner);
-  INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES (NEW.name, NEW.owner, NEW.ttl_s);
+  INSERT INTO __alkstore_acquire_lock VALUES (NEW.name, NEW.owner, NEW.ttl_s);
 END;
 
 CREATE VIEW __alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -2628,7 +2627,7 @@ BEGIN
   INSERT INTO __alkstore_lock(name, owner, acquired_at, expires_at)
   SELECT NEW.name, NEW.owner, now, now + NEW.ttl_s FROM __alkstore_clock
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_lock WHERE name = NEW.name);
-  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
+  INSERT INTO __alkstore_prune_locks SELECT now FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_renew_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -2641,7 +2640,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner = NEW.owner);
   UPDATE __alkstore_lock SET expires_at = (SELECT now FROM __alkstore_clock) + NEW.ttl_s WHERE name = NEW.name;
-  INSERT INTO __alkstore_prune_locks(now) SELECT now FROM __alkstore_clock;
+  INSERT INTO __alkstore_prune_locks SELECT now FROM __alkstore_clock;
 END;
 
 CREATE VIEW alkstore_release_lock(name, owner) AS SELECT NULL, NULL WHERE 0;
@@ -2716,9 +2715,9 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_schedule_check INSTEAD OF INSERT ON alkstore_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_interval(spec) VALUES (NEW.spec);
-  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
-  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  INSERT INTO __alkstore_check_interval VALUES (NEW.spec);
+  INSERT INTO __alkstore_rewind SELECT NEW.name, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_save_schedule
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
@@ -2778,7 +2777,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER __alkstore_schedule_set_call INSTEAD OF INSERT ON __alkstore_schedule_set
 BEGIN
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed) VALUES (NEW.unique_key, NEW.serial_key, NEW.expires_s);
   INSERT INTO __alkstore_check_options(priority, expires_s, max_attempts)
   VALUES (NEW.priority, NEW.expires_s, NEW.max_attempts);
@@ -2834,7 +2833,7 @@ CREATE VIEW alkstore_extend_calendar(name, spec, run_times, payloads) AS SELECT 
 CREATE TRIGGER __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
+  INSERT INTO __alkstore_check_calendar VALUES (NEW.spec, NEW.run_times, NEW.payloads);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
   INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
   SELECT name, NEW.run_times, NEW.payloads, planned_until FROM alkstore_schedule_details WHERE name = NEW.name;
@@ -2856,7 +2855,7 @@ BEGIN
       WHERE t.type NOT IN ('integer', 'real', 'text') OR CAST(t.value AS INTEGER) IS NOT +t.value
         OR CAST(t.value AS INTEGER) NOT BETWEEN -62135596800 AND 253370764799)
   END;
-  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
+  INSERT INTO __alkstore_check_payload SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
   SELECT RAISE(ABORT, 'AK002 invalid_payload: payloads must be a JSON array with one element for each of run_times')
   WHERE json_type(NEW.payloads) <> 'array' OR json_array_length(NEW.payloads) <> json_array_length(NEW.run_times);
 END;
@@ -2884,8 +2883,8 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, N
 CREATE TRIGGER __alkstore_set_schedule_call INSTEAD OF INSERT ON alkstore_set_schedule
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_interval(spec) SELECT NEW.spec WHERE NEW.run_times IS NULL;
-  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads)
+  INSERT INTO __alkstore_check_interval SELECT NEW.spec WHERE NEW.run_times IS NULL;
+  INSERT INTO __alkstore_check_calendar
   SELECT NEW.spec, NEW.run_times, NEW.payloads WHERE NEW.run_times IS NOT NULL;
   SELECT CASE
     WHEN NEW.run_times IS NULL AND NEW.payloads IS NOT NULL THEN RAISE(ABORT, 'AK003 invalid_option: payloads requires run_times')
@@ -2894,10 +2893,10 @@ BEGIN
     WHEN NEW.catch_up NOT IN ('all', 'latest', 'merge') THEN RAISE(ABORT, 'AK003 invalid_option: catch_up must be all, latest or merge')
     WHEN typeof(NEW.job_payload) = 'real' THEN RAISE(ABORT, 'AK002 invalid_payload: job_payload is a floating-point number; pass it as JSON text')
   END;
-  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
+  INSERT INTO __alkstore_check_payload SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
   INSERT INTO __alkstore_check_options(visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
   VALUES (NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
-  INSERT INTO __alkstore_rewind(name, now) SELECT NEW.name, now FROM __alkstore_clock;
+  INSERT INTO __alkstore_rewind SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_schedule_detail(
     name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, job_ids, fired_until)
   SELECT
@@ -2926,7 +2925,7 @@ BEGIN
   WHERE name = NEW.name AND (
     NEW.run_times IS NULL OR (SELECT s.interval_s FROM __alkstore_schedule_2 s WHERE s.name = NEW.name) IS NOT 0
     OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN (SELECT CAST(t.value AS INTEGER) FROM json_each(NEW.run_times) t));
-  INSERT INTO __alkstore_save_schedule(name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
+  INSERT INTO __alkstore_save_schedule
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
@@ -3169,7 +3168,7 @@ CREATE VIEW alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, N
 CREATE TRIGGER __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
+  INSERT INTO __alkstore_check_payload SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
   WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
     OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);
@@ -3238,7 +3237,7 @@ CREATE VIEW __alkstore_check_consumer(stream, name, event_offset) AS SELECT NULL
 
 CREATE TRIGGER __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
+  INSERT INTO __alkstore_check_stream_name VALUES ('stream', NEW.stream), ('consumer', NEW.name);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be the offset of an event, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
     coalesce(
@@ -3249,8 +3248,8 @@ CREATE VIEW alkstore_publish(stream, payload) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_stream_name VALUES ('stream', NEW.stream);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_event(stream, payload, published_at)
   SELECT
     NEW.stream,
@@ -3321,7 +3320,7 @@ CREATE VIEW alkstore_trim_stream(stream, event_offset, n) AS SELECT NULL, NULL, 
 
 CREATE TRIGGER __alkstore_trim_stream_check INSTEAD OF INSERT ON alkstore_trim_stream
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
+  INSERT INTO __alkstore_check_stream_name VALUES ('stream', NEW.stream);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be a whole number')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset;
   INSERT INTO __alkstore_check_option VALUES ('batch size', NEW.n, 1, 2147483647);
@@ -3340,7 +3339,7 @@ BEGIN
   FROM (SELECT count(*) AS n FROM (SELECT 1 FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last LIMIT NEW.n)) t
   WHERE t.n <> (SELECT trimmed FROM alkstore_trimmed)
   ON CONFLICT (id) DO UPDATE SET trimmed = excluded.trimmed;
-  INSERT INTO __alkstore_forget_event(event_offset)
+  INSERT INTO __alkstore_forget_event
   SELECT event_offset FROM alkstore_events WHERE stream = NEW.stream AND event_offset <= NEW.last ORDER BY event_offset LIMIT NEW.n;
 END;
 
@@ -3365,8 +3364,8 @@ CREATE VIEW alkstore_notify(channel, payload) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_stream_name VALUES ('channel', NEW.channel);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: a message must be at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
   INSERT INTO __alkstore_message(channel, payload, sent_at)
   SELECT
@@ -3497,9 +3496,9 @@ BEGIN
     ELSE json_type(NEW.tasks) <> 'array' OR json_array_length(NEW.tasks) > 256
       OR instr(NEW.tasks, char(0)) OR instr(replace(NEW.tasks, char(92, 92), ''), char(92) || 'u0000')
       OR EXISTS (SELECT 1 FROM json_each(NEW.tasks) WHERE type <> 'object') END;
-  INSERT INTO __alkstore_check_task(entry) SELECT value FROM json_each(NEW.tasks);
-  INSERT INTO __alkstore_merge_tasks(now, n) VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
-  INSERT INTO __alkstore_record_tasks(queue, tasks)
+  INSERT INTO __alkstore_check_task SELECT value FROM json_each(NEW.tasks);
+  INSERT INTO __alkstore_merge_tasks VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
+  INSERT INTO __alkstore_record_tasks
   VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), NEW.tasks);
 END;
 
@@ -3611,7 +3610,7 @@ BEGIN
     done, retried, failed, took_ms, waited_ms, took, waited
   FROM __alkstore_task_activity WHERE id = NEW.id;
   DELETE FROM __alkstore_task_activity WHERE id = NEW.id;
-  INSERT INTO __alkstore_free_task_name(queue, task) VALUES (NEW.queue, NEW.task);
+  INSERT INTO __alkstore_free_task_name VALUES (NEW.queue, NEW.task);
 END;
 
 CREATE VIEW __alkstore_free_task_name(queue, task) AS SELECT NULL, NULL WHERE 0;
@@ -3634,16 +3633,16 @@ CREATE TRIGGER __alkstore_check_in_call INSTEAD OF INSERT ON alkstore_check_in
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
-  INSERT INTO __alkstore_check_count(count) VALUES (NEW.handlers);
-  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.busy, 0));
-  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.done, 0));
-  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.retried, 0));
-  INSERT INTO __alkstore_check_count(count) VALUES (coalesce(NEW.failed, 0));
-  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.waited, '[]'));
-  INSERT INTO __alkstore_check_histogram(counts) VALUES (coalesce(NEW.took, '[]'));
+  INSERT INTO __alkstore_check_count VALUES (NEW.handlers);
+  INSERT INTO __alkstore_check_count VALUES (coalesce(NEW.busy, 0));
+  INSERT INTO __alkstore_check_count VALUES (coalesce(NEW.done, 0));
+  INSERT INTO __alkstore_check_count VALUES (coalesce(NEW.retried, 0));
+  INSERT INTO __alkstore_check_count VALUES (coalesce(NEW.failed, 0));
+  INSERT INTO __alkstore_check_histogram VALUES (coalesce(NEW.waited, '[]'));
+  INSERT INTO __alkstore_check_histogram VALUES (coalesce(NEW.took, '[]'));
 
-  INSERT INTO __alkstore_prune_check_ins(now) VALUES ((SELECT now FROM __alkstore_clock));
-  INSERT INTO __alkstore_sample_backlog(queue, now)
+  INSERT INTO __alkstore_prune_check_ins VALUES ((SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog
   VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
 
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
@@ -3672,9 +3671,9 @@ BEGIN
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND seen_at < NEW.now - 60
     AND iif((worker_id, queue, seen_at) IN (
       SELECT worker_id, queue, max(seen_at) FROM __alkstore_worker WHERE handlers >= 0 AND seen_at >= NEW.now - 86400 GROUP BY 1), 0, 1);
-  INSERT INTO __alkstore_merge_tasks(now, n)
+  INSERT INTO __alkstore_merge_tasks
   SELECT NEW.now, 200 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60);
-  INSERT INTO __alkstore_delete_sample(queue, sampled_at)
+  INSERT INTO __alkstore_delete_sample
   SELECT queue, sampled_at FROM __alkstore_backlog_sample INDEXED BY __alkstore_backlog_sample_age
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_activity WHERE minute = NEW.now / 60 * 60) AND sampled_at < NEW.now - 691200
   LIMIT 1000;
@@ -3697,7 +3696,7 @@ BEGIN
   WHERE CASE
     WHEN typeof(NEW.counts) <> 'text' OR NOT json_valid(NEW.counts) THEN true
     ELSE json_type(NEW.counts) <> 'array' OR json_array_length(NEW.counts) > 64 END;
-  INSERT INTO __alkstore_check_count(count) SELECT iif(type = 'integer', value, NULL) FROM json_each(NEW.counts);
+  INSERT INTO __alkstore_check_count SELECT iif(type = 'integer', value, NULL) FROM json_each(NEW.counts);
 END;
 
 CREATE VIEW __alkstore_past_activity AS
@@ -3787,7 +3786,7 @@ BEGIN
   INSERT INTO __alkstore_deletion_scan(name, older_than_s, queue, passed, saved_at)
   VALUES (NEW.name, NEW.older_than_s, NEW.queue, NEW.passed, (SELECT now FROM __alkstore_clock))
   ON CONFLICT (name, older_than_s) DO UPDATE SET queue = excluded.queue, passed = excluded.passed, saved_at = excluded.saved_at;
-  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, 0);
+  INSERT INTO __alkstore_count_deleted VALUES (0, 0);
 END;
 
 CREATE VIEW __alkstore_delete_record(attempt_row, batch_id, status_id, n) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -3798,7 +3797,7 @@ BEGIN
   DELETE FROM __alkstore_attempt WHERE rowid = NEW.attempt_row;
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.batch_id;
   INSERT INTO __alkstore_forget_status(id) VALUES (NEW.status_id);
-  INSERT INTO __alkstore_count_deleted(records, n) VALUES (1, NEW.n);
+  INSERT INTO __alkstore_count_deleted VALUES (1, NEW.n);
 END;
 
 CREATE VIEW alkstore_purge_history(queue, older_than_s, n) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -3809,7 +3808,7 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s is required') WHERE NEW.older_than_s IS NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: older_than_s must be a whole number from 0 to 2147483647')
   WHERE CAST(NEW.older_than_s AS INTEGER) IS NOT NEW.older_than_s OR CAST(NEW.older_than_s AS INTEGER) NOT BETWEEN 0 AND 2147483647;
-  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_start_deleting VALUES (NEW.n);
   INSERT INTO __alkstore_purge_range(name, older_than_s, n, queue, passed, bound)
   SELECT NEW.queue, CAST(NEW.older_than_s AS INTEGER), coalesce(CAST(NEW.n AS INTEGER), 1000),
     iif(s.queue >= r.start, s.queue, r.start), iif(s.queue >= r.start, s.passed, -1 << 62), r.bound
@@ -3848,7 +3847,7 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
 BEGIN
-  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, status_id, n)
+  INSERT INTO __alkstore_delete_record
   SELECT attempt_row, batch_id, status_id, NEW.n
   FROM (
     SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS status_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
@@ -3880,11 +3879,11 @@ CREATE VIEW alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
 CREATE TRIGGER __alkstore_erase_tenant_call INSTEAD OF INSERT ON alkstore_erase_tenant
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('tenant', NEW.tenant);
-  INSERT INTO __alkstore_start_deleting(n) VALUES (NEW.n);
+  INSERT INTO __alkstore_start_deleting VALUES (NEW.n);
   INSERT INTO __alkstore_erase_after(suffix, n, passed)
   VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000),
     coalesce((SELECT passed FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1), -9223372036854775807));
-  INSERT INTO __alkstore_erase_settings(suffix, n) VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000));
+  INSERT INTO __alkstore_erase_settings VALUES ('/tenant=' || NEW.tenant, coalesce(CAST(NEW.n AS INTEGER), 1000));
   DELETE FROM __alkstore_deletion_scan WHERE name = NEW.tenant AND older_than_s = -1 AND (SELECT done FROM alkstore_deleted);
 END;
 
@@ -3936,7 +3935,7 @@ BEGIN
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   UPDATE __alkstore_child SET queue = substr(queue, 1, instr(queue, '/tenant=') - 1)
   WHERE id > NEW.passed AND id <= NEW.last_id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix;
-  INSERT INTO __alkstore_rewrite(id, payload)
+  INSERT INTO __alkstore_rewrite
   SELECT id, json_remove(payload, '$.parent_queue')
   FROM (
     SELECT *, iif(payload GLOB '{"task":*, "parent_queue": "*"}', json_extract(payload, '$.parent_queue'), '') AS queue
@@ -3966,7 +3965,7 @@ BEGIN
   INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
-  INSERT INTO __alkstore_erase_batch(id, n, suffix)
+  INSERT INTO __alkstore_erase_batch
   SELECT id, NEW.n, NEW.suffix FROM __alkstore_key INDEXED BY __alkstore_key_serial
   WHERE id > NEW.id AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id)
     AND queue = (SELECT queue FROM __alkstore_key WHERE id = NEW.id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix
@@ -3980,22 +3979,22 @@ CREATE VIEW __alkstore_erase_batch(id, n, suffix) AS SELECT NULL, NULL, NULL WHE
 CREATE TRIGGER __alkstore_erase_batch_call INSTEAD OF INSERT ON __alkstore_erase_batch
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
-  INSERT INTO __alkstore_mark_batch(id)
+  INSERT INTO __alkstore_mark_batch
   SELECT id FROM (
     SELECT id, queue, iif(id IN (SELECT id FROM __alkstore_notice),
       json_extract(coalesce((SELECT payload FROM __alkstore_payload WHERE id = j.id), payload), '$.queue'), '') AS about
     FROM __alkstore_job_2 j WHERE id = (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id AND NEW.suffix IS NOT NULL))
   WHERE NEW.suffix IN (substr(queue, instr(queue, '/tenant=')), substr(about, instr(about, '/tenant='))) AND about NOT GLOB '__alkstore_*';
-  INSERT INTO __alkstore_mark_batch(id) VALUES (NEW.id);
-  INSERT INTO __alkstore_count_deleted(records, n) VALUES (0, NEW.n);
+  INSERT INTO __alkstore_mark_batch VALUES (NEW.id);
+  INSERT INTO __alkstore_count_deleted VALUES (0, NEW.n);
   UPDATE __alkstore_deleted SET detached = detached + (
     SELECT count(*) FROM (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100)));
   UPDATE __alkstore_deleted SET done = detached < 20 * max(NEW.n, 100);
-  INSERT INTO __alkstore_forget_child(id)
+  INSERT INTO __alkstore_forget_child
   SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id LIMIT 20 * max(NEW.n, 100);
   SELECT RAISE(IGNORE) FROM alkstore_deleted WHERE NOT done;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
-  INSERT INTO __alkstore_count_deleted(records, n)
+  INSERT INTO __alkstore_count_deleted
   VALUES (EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id) OR EXISTS (SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.id), NEW.n);
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'cancelled');
   DELETE FROM __alkstore_status WHERE id = NEW.id;
@@ -4039,7 +4038,7 @@ CREATE VIEW __alkstore_erase_setting(kind, name, n) AS SELECT NULL, NULL, NULL W
 CREATE TRIGGER __alkstore_erase_setting_call INSTEAD OF INSERT ON __alkstore_erase_setting
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
-  INSERT INTO __alkstore_count_deleted(records, n)
+  INSERT INTO __alkstore_count_deleted
   VALUES (NEW.kind <> 'limit' OR NOT EXISTS (SELECT 1 FROM __alkstore_inherited_limit WHERE queue = NEW.name), NEW.n);
   INSERT INTO alkstore_unschedule(name) SELECT NEW.name WHERE NEW.kind = 'schedule';
   INSERT INTO __alkstore_store_limit(queue) SELECT NEW.name WHERE NEW.kind = 'limit';
@@ -4357,6 +4356,9 @@ FROM (
   LIMIT -1)
 GROUP BY queue;
 
+CREATE VIEW __alkstore_jobs_by_retry AS
+SELECT queue, count(*) AS jobs FROM alkstore_jobs WHERE attempts > released AND condition = 'delayed' GROUP BY +queue;
+
 CREATE VIEW alkstore_limits AS
 SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
 WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
@@ -4586,53 +4588,54 @@ FROM json_each(
   "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
   "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_key", "__alkstore_delete_receipt",
   "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
-  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_history",
-  "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch",
-  "__alkstore_end_child", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
-  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
-  "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
-  "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
-  "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues",
-  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period",
-  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
-  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
-  "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
-  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
-  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
-  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job",
-  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
-  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_schedule_clocks",
-  "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice", "__alkstore_set_claim_stop",
-  "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting", "__alkstore_store_limit",
-  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
-  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
-  "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
-  "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
-  "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
-  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop",
-  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
-  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
-  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims",
-  "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events",
-  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
-  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs",
-  "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks",
-  "alkstore_messages", "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
-  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
-  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
-  "alkstore_recover_claims", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
-  "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
-  "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
-  "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history",
-  "alkstore_set_limit", "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result",
-  "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits",
-  "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
-  "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
-  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
-  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
+  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_failing",
+  "__alkstore_doctor_history", "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs",
+  "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
+  "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
+  "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_find_turns", "__alkstore_fire",
+  "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_batch",
+  "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status", "__alkstore_free_task_name",
+  "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
+  "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
+  "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key",
+  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
+  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
+  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity",
+  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
+  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
+  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
+  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite",
+  "__alkstore_sample_backlog", "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status",
+  "__alkstore_scan_tenant", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+  "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
+  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
+  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
+  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
+  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
+  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
+  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
+  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
+  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
+  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
+  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
+  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
+  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
+  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
+  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
+  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
+  "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
@@ -4818,7 +4821,7 @@ SELECT
   END || ': '
     || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
-    || ' ready to run',
+    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
@@ -5069,6 +5072,57 @@ FROM (
   FROM found)
 WHERE position <= 20;
 
+CREATE VIEW __alkstore_doctor_failing AS
+WITH sample AS MATERIALIZED (
+  SELECT
+    base, id, failures, total, substr(retry_error, 1, min(100, instr(retry_error || char(10), char(10)) - 1)) AS error,
+    ifnull((
+      SELECT substr(task, 1, 200) FROM (
+        SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
+        FROM (SELECT ifnull(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS body))
+      WHERE task NOT GLOB char(42, 65533, 42)), '') AS task
+  FROM (
+    SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
+    FROM (
+      SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
+      FROM __alkstore_job_2 WHERE failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
+  CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
+),
+tasks AS (
+  SELECT base, task, total, count(*) AS jobs, sum(min(failures, 5)) AS failures, max(id) - min(id) AS id_span, usual
+  FROM (
+    SELECT *, first_value(error) OVER (PARTITION BY base, task ORDER BY alike DESC, same DESC, error) AS usual
+    FROM (
+      SELECT
+        *, count(error) OVER (PARTITION BY base, task, substr(error, 1, instr(error || ' ', ' ') - 1)) AS alike,
+        count(*) OVER (PARTITION BY base, task, error) AS same
+      FROM sample))
+  GROUP BY 1, 2
+),
+task_reports(base, task, done, failed) AS (
+  SELECT queue, task, sum(done), sum(retried + failed)
+  FROM (
+    SELECT queue, task, done, retried, failed, sum(done + retried + failed) OVER (PARTITION BY queue, task ORDER BY started_at DESC, period_s) AS since
+    FROM __alkstore_task_activity WHERE (queue, task) IN (SELECT base, task FROM sample))
+  WHERE since < 10 + done + retried + failed GROUP BY 1, 2
+),
+queue_reports(base, done, failed) AS (
+  SELECT queue, sum(done), sum(retried + failed) FROM __alkstore_clock, __alkstore_activity WHERE minute > now - 120 GROUP BY 1
+)
+SELECT
+  'warning', 'failing jobs', base, NULL,
+  total || iif(total = 1, ' job is', ' jobs are') || ' being retried: '
+    || group_concat(iif(task = '', 'attempts fail', 'task ' || task || ' fails') || ' with ' || ifnull(usual, 'no error message'), '; '),
+  'SELECT job_id, task, retry_error FROM alkstore_live_job_details WHERE queue = %quoted AND attempts > released ORDER BY attempts DESC LIMIT 100;'
+    || '  -- fix the cause before the jobs run out of attempts'
+FROM (
+  SELECT *, row_number() OVER (PARTITION BY base ORDER BY jobs DESC, task) AS place
+  FROM tasks LEFT JOIN task_reports r USING (base, task) LEFT JOIN queue_reports q USING (base)
+  WHERE failures >= 5 AND (
+    1.5 * ifnull(r.failed, q.failed) >= max(1, ifnull(r.done, q.done)) OR q.failed >= max(5, 9 * q.done)
+    OR (jobs >= 3 AND failures >= max(10, 2 * jobs) OR jobs >= 50 AND id_span < 2 * jobs) AND ifnull(min(r.done, q.done), 0) <= 10 * jobs))
+WHERE place <= 5 GROUP BY base;
+
 CREATE VIEW alkstore_doctor(severity, finding, subject, detail, remedy) AS
 WITH
 found(severity, finding, subject, since, detail, remedy) AS (
@@ -5083,6 +5137,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_declined
+  UNION ALL SELECT * FROM __alkstore_doctor_failing
   UNION ALL SELECT * FROM __alkstore_doctor_history
   UNION ALL SELECT * FROM __alkstore_doctor_batches
   UNION ALL SELECT * FROM __alkstore_doctor_schedules

@@ -49,6 +49,16 @@ groups:
           summary: Queue {{ $labels.queue }} has {{ $value }} new dead jobs.
           description: Run alkstore doctor to see the most common error.
 
+      # With many attempts, a failing job takes hours to die.
+      - alert: AlkstoreFailingJobs
+        expr: alkstore_findings{finding="failing jobs"} > 0
+        for: 2m
+        labels:
+          severity: warning
+        annotations:
+          summary: A task keeps failing, and its jobs are being retried.
+          description: Run alkstore doctor for the queue, the task and its usual error.
+
       # The finding ends when the leases expire, by default within five minutes, so keep `for` short.
       - alert: AlkstoreSilentWorker
         expr: alkstore_findings{finding="silent worker"} > 0

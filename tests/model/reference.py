@@ -585,7 +585,12 @@ class Model(Streams):
         self.dead[job.id] = job
         if (notice_queue := self.notice_queue(job.queue)) and not NOTICE.match(job.payload):
             retention_s = job.dead_letter_retention_s
-            self.enqueue(notice_queue, notice_payload(job), dead_letter_retention_s=retention_s)
+            self.enqueue(
+                notice_queue,
+                notice_payload(job),
+                max_attempts=20,
+                dead_letter_retention_s=retention_s,
+            )
             self.live[self.last_id].is_notice = True
 
     def sweep_expired(self, queue: str) -> tuple[int, int]:

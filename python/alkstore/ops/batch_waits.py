@@ -8,7 +8,7 @@ from typing import NamedTuple
 
 from ..calls.arguments import tenant_prefix
 from .job_batches import sql_ids
-from .views import Views, base_queue, describe_limit
+from .views import IS_RETRYING, Views, base_queue, describe_limit
 
 # The reasons that last until an operator acts. They are listed first.
 _BLOCKING = ("cancelling", "paused queue", "paused tenant", "no worker")
@@ -80,7 +80,7 @@ def _examine(views: Views, parent_id: int, limit: int) -> Explanation:
 def _read_jobs(views: Views, job_ids: Sequence[int]) -> list[Wait]:
     sql = f"""
         SELECT CASE
-            WHEN condition = 'delayed' AND attempts > released THEN 'retrying'
+            WHEN {IS_RETRYING} THEN 'retrying'
             WHEN condition <> 'waiting' THEN condition
             WHEN serial_key IS NULL THEN 'nested' ELSE 'serial key' END,
           queue, 1, job_id, {views.to_unix_sql.format("run_at")}

@@ -28,7 +28,7 @@ from .dead_jobs import in_range, retrying, scan
 from .job_batches import has_batches, parents_among
 from .job_filter import JobFilter
 from .job_search import find_pages
-from .views import COUNTS, Views
+from .views import COUNTS, IS_RETRYING, Views
 
 T = TypeVar("T")
 Job: TypeAlias = tuple[str, int]  # the stored name of the queue, and the job ID
@@ -134,10 +134,10 @@ def matching_ids(
         return
     conditions: Sequence[str] = COUNTS
     if action == "reschedule":
-        conditions = [c for c in _reschedulable(timing) if filter.condition in (c, "live")]
+        conditions = [c for c in _reschedulable(timing) if filter.stored_condition in (c, "live")]
         if not conditions:
             return
-        if len(conditions) == 1:
+        if len(conditions) == 1 and filter.condition == "live":
             filter = replace(filter, condition=conditions[0])
     for page in find_pages(views, filter, page_size=batches.BATCH_SIZE, time_limit_s=time_limit_s):
         yield from (job["job_id"] for job in page.jobs if job["condition"] in conditions)
@@ -285,9 +285,11 @@ def _still_matching(
         # A dead job changes only if it is revived and dies again.
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
         return _select(views, _DEAD_JOBS + in_queue, job_ids, criteria)
-    criteria["condition = %s"] = None if filter.condition == "live" else filter.condition
+    criteria["condition = %s"] = None if filter.condition == "live" else filter.stored_condition
     criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
     source = _LIVE_JOBS + in_queue
+    if filter.condition == "retrying":
+        source += f" AND {IS_RETRYING}"
     if action == "reschedule":
         source += f" AND condition IN ({', '.join(map(views.literal, _reschedulable(timing)))})"
         if timing.delay_s or (timing.run_at or 0) > found_at:

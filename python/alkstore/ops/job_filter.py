@@ -8,9 +8,9 @@ from ..calls.arguments import integer_or_none, short_repr
 from ..errors import InvalidOption
 from .formatting import status_word
 from .json_text import ESCAPED_BACKSLASH, TASK_CHARS, json_pattern
-from .views import COUNTS, Views
+from .views import IS_RETRYING, SHOWN_COUNTS, Views
 
-CONDITIONS = (*COUNTS, "live")
+CONDITIONS = (*SHOWN_COUNTS, "live")
 # The states of get_status() that no view lists.
 UNLISTED_STATES = {
     "cancelled": "cancelled jobs cannot be selected, because cancelling deletes a job; if its "
@@ -63,6 +63,11 @@ class JobFilter:
             raise InvalidOption("invalid_option: 'since' must be an earlier time than 'before'")
 
     @property
+    def stored_condition(self) -> str | None:
+        """The condition as the jobs view has it. `text_criteria` narrows it to retrying jobs."""
+        return "delayed" if self.condition == "retrying" else self.condition
+
+    @property
     def has_period(self) -> bool:
         return self.since is not None or self.before is not None
 
@@ -78,12 +83,14 @@ class JobFilter:
 
 
 def text_criteria(views: Views, filter: JobFilter) -> list[str]:
-    """Return the tenant, task, key, payload and error criteria as SQL conditions on the jobs view.
+    """Return the criteria that no index serves as SQL conditions on the jobs view.
 
     The condition for the task only finds its name somewhere in the payload, because the JSON
     functions of both engines fail on some valid payloads. The caller compares the row's `task`.
     """
     criteria = [] if filter.tenant is None else [views.of_tenant(filter.tenant)]
+    if filter.condition == "retrying":
+        criteria.append(IS_RETRYING)
     payload = "CAST(payload AS text)"
     if filter.key is not None:
         criteria.append(f"{views.literal(filter.key)} IN (unique_key, serial_key)")

@@ -106,7 +106,7 @@ class JobOrder:
         self._tenants = views.in_tenants(filter.queue or "")
         self._criteria = text_criteria(views, filter)
         self._start: Key = () if filter.before is None else (filter.before,)
-        condition = "dead" if filter.has_period else filter.condition
+        condition = "dead" if filter.has_period else filter.stored_condition
         self._live = _live_stages(condition, views)
         self._stages = [*self._live]
         self._empty: dict[str, set[str]] = {}  # the views in which the current queue has no job

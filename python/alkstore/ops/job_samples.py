@@ -13,7 +13,7 @@ from typing import NamedTuple
 from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
 from .job_batches import has_batches, scan_parents
 from .json_text import task_name
-from .views import COUNTS, PREVIEW_CHARS, Views, base_queue, is_in_queue
+from .views import COUNTS, IS_RETRYING, PREVIEW_CHARS, Views, base_queue, is_in_queue
 
 MAX_COUNT = 1000
 _MAX_QUEUES = 100  # that are read from each index
@@ -45,7 +45,7 @@ _CLAIM = _Index(
 _DUE = _Index(
     "alkstore._jobs_by_due",
     "queue, due_at",
-    ("ready", "lapsed", "delayed", "processing"),
+    ("ready", "lapsed", "delayed", "retrying", "processing"),
     # A parent that a claim has postponed keeps its run_at, and is ready.
     f"""{_UNLESS_ELSEWHERE} WHEN due_at > {{now}} AND claimed THEN 'processing'
         WHEN due_at > {{now}} AND run_at > {{now}} THEN 'delayed' {_CLAIMABLE}""",
@@ -102,10 +102,24 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
                         each += _count(views, index, where, now, parents, _COUNTED_PER_QUEUE)
                     counted |= each
             found += counted
+        if found["delayed"]:
+            found["retrying"] = _count_retrying(views, queue)
     return {
         c: Count(min(found[c], MAX_COUNT), c not in inexact and found[c] <= MAX_COUNT)
         for c in conditions
     }
+
+
+def _count_retrying(views: Views, queue: str | None) -> int:
+    if views.is_router:
+        return sum(jobs for name, jobs in views.retrying().items() if is_in_queue(name, queue))
+    windows = " UNION ALL ".join(
+        f"""SELECT * FROM (SELECT job_id FROM {_DUE.source} WHERE {where}
+              ORDER BY {_DUE.order} LIMIT {MAX_COUNT}) w"""
+        for where in (_in(views, queue), views.in_tenants(queue or ""))
+    )
+    source = f"alkstore.jobs WHERE job_id {views.in_query_sql.format(windows)}"
+    return len([*views.rows(f"SELECT 1 FROM {source} AND state <> 'dead' AND {IS_RETRYING}", ())])
 
 
 def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str], set[str]]:

@@ -93,6 +93,12 @@ def _queue_gauges(now: int, stats: dict[str, Row], workers: Sequence[Row]) -> It
         ((queue, count, row[count]) for queue, row in stats.items() for count in COUNTS),
     )
     yield _gauge(
+        "alkstore_retrying_jobs",
+        "Number of the delayed jobs that wait for another attempt after a failure.",
+        ("queue",),
+        ((queue, row["retrying"]) for queue, row in stats.items()),
+    )
+    yield _gauge(
         "alkstore_oldest_ready_age_seconds",
         "Time that the oldest ready job has been waiting.",
         ("queue",),

@@ -80,6 +80,8 @@ def _text(target: Target) -> str:
 def _url_text(target: object) -> str:
     """Convert a string, or a URL object such as yarl's or pydantic's, to text."""
     text = str(target)
+    if render := getattr(target, "render_as_string", None):  # SQLAlchemy's str() hides the password
+        return re.sub("^postgresql:", "postgresql+psycopg:", render(hide_password=False))
     if isinstance(target, str) or postgres.is_url(text):
         return text
     raise TypeError(f"the database target must be a str or a path, not {type(target).__name__}")

@@ -5,7 +5,7 @@ from __future__ import annotations
 import os
 import re
 from collections.abc import Callable, Collection, Mapping
-from urllib.parse import quote, unquote, urlencode
+from urllib.parse import parse_qs, quote, unquote, unquote_to_bytes, urlencode
 
 from ..errors import Unavailable
 
@@ -66,9 +66,35 @@ def libpq_url(text: str) -> str:
     if scheme is None:
         return postgres_url(_read_conninfo(text))
     name = "postgresql" if scheme[1] == "postgis" else scheme[1]
-    url = f"{name}://{text[scheme.end() :].rstrip()}"
+    rest = text[scheme.end() :].rstrip()
+    url = f"{name}://{_from_sqlalchemy(rest, scheme[2]) if scheme[2] else rest}"
     _check_credentials(url)
     return url
+
+
+def _from_sqlalchemy(rest: str, driver: str) -> str:
+    """Rewrite the part of a URL after its scheme, so that libpq reads what SQLAlchemy would."""
+    login = re.match(r"([^:/?@\[]*):([^@]*)@", rest)  # this password may contain / and ?
+    if login and not re.search(r"\?\w+=", login[2]):  # otherwise the @ may be in a parameter
+        password = quote(unquote_to_bytes(login[2].encode(errors="surrogateescape")), safe="")
+        rest = f"{login[1]}:{password}@{rest[login.end() :]}"
+    _check_credentials(f"postgresql://{rest}")
+    query = _parts(f"postgresql://{rest}")["query"]
+    start = rest.removesuffix(f"?{query}")
+    if not all("=" in pair for pair in query.split("&") if pair):
+        return rest  # libpq reports the parameter, which parse_qs would drop
+    values = parse_qs(query, errors="surrogateescape")
+    given = {key: each[-1] for key, each in values.items()}
+    if "port" not in given:
+        hosts = [re.fullmatch(r"([\w.-]*):(\d+)|.*", h, re.S) for h in values.get("host", [])]
+        if len(hosts) > 1 or any(host and host[2] for host in hosts):
+            given["host"] = ",".join(host[1] if host[2] else host[0] for host in hosts if host)
+            given["port"] = ",".join(host[2] or "" for host in hosts if host)
+    if driver == "+asyncpg" and given.get("ssl") in ("require", *_SSL_MODES.values()):
+        given.setdefault("sslmode", given.pop("ssl"))
+    # An unescaped @ stays, because unknown_parameter takes it for the end of a password.
+    query = urlencode(given, safe="@" * ("@" in query), quote_via=quote, errors="surrogateescape")
+    return f"{start}?{query}".removesuffix("?")
 
 
 def postgres_url(parameters: Mapping[str, object]) -> str:

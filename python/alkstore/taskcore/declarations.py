@@ -6,6 +6,7 @@ import ast
 import inspect
 import sys
 import time
+import warnings
 from collections.abc import Callable, Mapping
 from inspect import Parameter, Signature
 from typing import Any
@@ -210,6 +211,24 @@ def in_range(name: str, value: Any, minimum: int, maximum: int = _MAXIMUM) -> in
             f"invalid_option: {name} must be from {minimum} to {maximum}, not {value!r}"
         )
     return number
+
+
+def warn_if_method(function: Callable[..., Any]) -> None:
+    """Warn about an unbound method. The warning points at its definition."""
+    owner = getattr(function, "__qualname__", "").rpartition(".")[0]
+    if not owner or owner.endswith("<locals>") or not inspect.isfunction(function):
+        return
+    code = getattr(inspect.unwrap(function), "__code__", function.__code__)
+    if (first := next(iter(inspect.signature(function).parameters), None)) in ("self", "cls"):
+        warnings.warn_explicit(
+            f"{function.__qualname__} is a method, but a job has no instance, so the task's first "
+            f"argument becomes {first!r}: declare a function that calls the method instead",
+            UserWarning,
+            code.co_filename,
+            code.co_firstlineno,
+            function.__module__,
+            function.__globals__.setdefault("__warningregistry__", {}),
+        )
 
 
 def check_periodic_call(name: str, function: Callable[..., Any], *args: object) -> None:

@@ -45,7 +45,9 @@ _COUNT = re.compile(
     r"(?<!\S)[0-9]+(?= (?:(?:dead |live |expired )?(?:jobs|rows)|children|unread|runs|times"
     r"|more|at once|per|seconds|of the [0-9]+|with (?:the|an) error)\b)"
 )
-_USER_TEXT = re.compile(r"(?<=error): |(?<=error like): |(?<= job): |(?<= jobs): | \(tenant ")
+_USER_TEXT = re.compile(
+    r"(?<=error): |(?<=error like): |(?<= job): |(?<= jobs): |(?<= retried): | \(tenant "
+)
 
 
 def create_renderer(**settings: Any) -> Renderer:
@@ -197,12 +199,14 @@ def _group_digits(text: str) -> str:
     return re.sub(r"\b[0-9]{4,19}\b", lambda digits: f"{int(digits[0]):,}", text)
 
 
-def describe_finding(finding: Row) -> str:
+def describe_finding(finding: Row, payloads: bool = True) -> str:
     """Return a finding's detail with thousands separators in its counts."""
     detail: str = finding["detail"]
     if finding["finding"] == "failing schedule":  # it quotes an error, and has no counts
         return detail
     own = _USER_TEXT.split(detail, maxsplit=1)[0]
+    if finding["finding"] == "failing jobs" and not payloads:  # the rest names tasks
+        detail = own
     return _COUNT.sub(lambda count: _group_digits(count[0]), own) + detail[len(own) :]
 
 

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import logging
+import sys
 from collections.abc import AsyncIterator, Callable, Coroutine, Iterator
 from contextlib import (
     AbstractAsyncContextManager,
@@ -185,3 +186,17 @@ def _entered_sync(manager: object, context: Context) -> Iterator[None]:
         yield
     finally:
         context.run(manager.__exit__, None, None, None)
+
+
+def has_flask_context(context: Context) -> bool:
+    test = getattr(sys.modules.get("flask"), "has_app_context", None)
+    return bool(test and context.copy().run(test))
+
+
+def warn_of_flask_context(context: Context) -> None:
+    """Warn if the context that every job copies has an application context of Flask."""
+    if has_flask_context(context):
+        log.warning(
+            "a Flask application context is already active, so all jobs share it and its database "
+            "session; instead of pushing one, open a context for each job, such as in middleware"
+        )

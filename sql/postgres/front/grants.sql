@@ -78,7 +78,8 @@ BEGIN
       ('ack_with_results', '{ack, ack_batch, set_result}', 'ack_with_results'),
       ('recover_claims', '{heartbeat, end_claims}', 'recover_claims'),
       ('claim_next', '{claim, claim_with_capacity, claim_with_key_prefetch}', 'claim_next'),
-      ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs')
+      ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs'),
+      ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -28,3 +28,8 @@ COMMENT ON VIEW alkstore.queue_stats IS
 
 Example:
   SELECT queue, ready, processing, dead FROM alkstore.queue_stats;';
+
+-- Counts the retrying jobs of each queue, which queue_stats includes in `delayed`. The Python package reads this view, so keep its
+-- name and columns. Without it, a router would fetch every job for this count.
+CREATE OR REPLACE VIEW alkstore._jobs_by_retry AS
+SELECT j.queue, count(*) AS jobs FROM alkstore.jobs j WHERE j.attempts > j.released AND j.condition = 'delayed' GROUP BY j.queue;

@@ -36,7 +36,7 @@ BEGIN
     INSERT INTO alkstore._job (
       queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
       created_at, run_at, ready, due_at, notice)
-    VALUES (notice_queue, dead.report, 0, 3, 300, 5, dead.dead_letter_retention_s, moment, moment, true, '-infinity', true);
+    VALUES (notice_queue, dead.report, 0, 20, 300, 5, dead.dead_letter_retention_s, moment, moment, true, '-infinity', true);
   END LOOP;
   IF FOUND THEN
     notice_queue := alkstore._wake(notice_queue);

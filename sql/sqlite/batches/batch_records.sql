@@ -64,7 +64,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_end_batch(id, state) AS SELECT NULL, NULL W
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_batch_call INSTEAD OF INSERT ON __alkstore_end_batch
 WHEN EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
 BEGIN
-  INSERT INTO __alkstore_delete_batch(id, state) VALUES (NEW.id, NEW.state);
+  INSERT INTO __alkstore_delete_batch VALUES (NEW.id, NEW.state);
 END;
 
 -- The ack of every child would pay for the size of this body in the trigger above (see "Performance rules" in install.sql).
@@ -81,7 +81,7 @@ BEGIN
       (SELECT s.history_s FROM __alkstore_queue_setting s WHERE s.queue = substr(b.queue, 1, instr(b.queue, '/tenant=') - 1))) AS history_s
     FROM __alkstore_batch_counts b WHERE b.id = NEW.id)
   WHERE history_s IS NOT NULL AND (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
-  INSERT INTO __alkstore_forget_child(id) SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
+  INSERT INTO __alkstore_forget_child SELECT id FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id;
   DELETE FROM __alkstore_batch WHERE id = NEW.id;
 END;
 

@@ -55,7 +55,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_check_payload_call INSTEAD OF INSERT ON 
 WHEN typeof(NEW.payload) NOT IN ('text', 'integer') OR length(CAST(NEW.payload AS BLOB)) > 67108864
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(CAST(NEW.payload AS TEXT))
 BEGIN
-  INSERT INTO __alkstore_refuse_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_refuse_payload VALUES (NEW.payload);
 END;
 
 -- Raises the error that describes the payload's defect. Large JSON within a raised limit, and a REAL that can be printed

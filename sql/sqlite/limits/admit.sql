@@ -36,7 +36,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_admit(queue, worker_id, n, now) AS SELECT N
 CREATE TRIGGER IF NOT EXISTS __alkstore_admit_call INSTEAD OF INSERT ON __alkstore_admit
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))
 BEGIN
-  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.queue, NEW.n);
+  INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, NEW.n);
   INSERT INTO __alkstore_claim(queue, worker_id, n, now, admitted)
   VALUES (
     NEW.queue, NEW.worker_id,
@@ -48,7 +48,7 @@ BEGIN
       ELSE coalesce((SELECT min(NEW.n, jobs) FROM __alkstore_allowance WHERE queue = NEW.queue), NEW.n)
     END,
     NEW.now, 1);
-  INSERT INTO __alkstore_record_admitted(queue, now) VALUES (NEW.queue, NEW.now);
+  INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 
 -- Applies the shared limit first, so that a claim that it holds back does not copy the limits of a prefix.
@@ -96,5 +96,5 @@ END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+  INSERT INTO __alkstore_admit_shared VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;

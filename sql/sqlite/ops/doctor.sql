@@ -48,6 +48,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL SELECT * FROM __alkstore_doctor_live_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_dead_jobs
   UNION ALL SELECT * FROM __alkstore_doctor_declined
+  UNION ALL SELECT * FROM __alkstore_doctor_failing
   UNION ALL SELECT * FROM __alkstore_doctor_history
   UNION ALL SELECT * FROM __alkstore_doctor_batches
   UNION ALL SELECT * FROM __alkstore_doctor_schedules

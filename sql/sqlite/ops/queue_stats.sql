@@ -29,3 +29,8 @@ FROM (
   SELECT queue, 'paused', NULL FROM __alkstore_paused_queue
   LIMIT -1)
 GROUP BY queue;
+
+-- Counts the retrying jobs of each queue, which queue_stats includes in `delayed`. The Python package reads this view, so keep its
+-- name and columns.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_retry AS
+SELECT queue, count(*) AS jobs FROM alkstore_jobs WHERE attempts > released AND condition = 'delayed' GROUP BY +queue;

@@ -27,5 +27,5 @@ BEGIN
   INSERT INTO __alkstore_end_child(id, outcome) VALUES (NEW.id, 'dead');
   UPDATE __alkstore_key SET queue = NULL WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
-  INSERT INTO __alkstore_send_notice(id) VALUES (NEW.id);
+  INSERT INTO __alkstore_send_notice VALUES (NEW.id);
 END;

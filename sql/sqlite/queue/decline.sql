@@ -19,5 +19,5 @@ BEGIN
     substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
   WHERE id = NEW.job_id;
   INSERT INTO __alkstore_save_status(id, queue, result_attempt, error) VALUES (NEW.job_id, NEW.queue, -NEW.attempt, substr(NEW.error, 1, 65536));
-  INSERT INTO __alkstore_release(id, delay_s) VALUES (NEW.job_id, NEW.delay_s);
+  INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;

@@ -65,17 +65,16 @@ WHEN NEW.job_id <> -1
   OR typeof(NEW.payload) <> 'text' OR length(CAST(NEW.payload AS BLOB)) > 2000
   OR instr(CAST(NEW.payload AS BLOB), x'00') > 0 OR NOT json_valid(NEW.payload)
 BEGIN
-  INSERT INTO __alkstore_check_target(queue, outbox) VALUES (NEW.queue, NEW.outbox);
+  INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(ABORT, 'AK003 invalid_option: an outbox does not accept visibility_timeout_s, backoff_base_s or dead_letter_retention_s')
   WHERE NEW.outbox IS NOT NULL
     AND coalesce(NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s) IS NOT NULL;
   -- In a BEFORE trigger, an ID that SQLite has not assigned yet reads as -1.
   SELECT RAISE(ABORT, 'AK003 invalid_option: job_id is assigned automatically and must be omitted') WHERE NEW.job_id <> -1;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
   VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
-  INSERT INTO __alkstore_check_options(
-    delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  INSERT INTO __alkstore_check_options
   VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);

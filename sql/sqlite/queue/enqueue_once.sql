@@ -49,7 +49,7 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('idempotency_key', NEW.idempotency_key);
   INSERT INTO __alkstore_check_option VALUES ('idempotency_ttl_s', NEW.idempotency_ttl_s, 1, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: idempotency_key cannot be combined with unique_key') WHERE NEW.unique_key IS NOT NULL;
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys VALUES (NULL, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
   INSERT INTO __alkstore_check_options VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,

@@ -21,10 +21,10 @@ CREATE VIEW IF NOT EXISTS __alkstore_send_notice(id) AS SELECT NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_send_notice_call INSTEAD OF INSERT ON __alkstore_send_notice
 WHEN EXISTS (SELECT 1 FROM __alkstore_queue_setting)
 BEGIN
-  INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s)
+  INSERT INTO alkstore_enqueue(queue, payload, max_attempts, dead_letter_retention_s)
   SELECT
     s.notice_queue, json_object('queue', d.queue, 'job_id', d.id, 'last_error', d.last_error, 'died_at', d.died_at),
-    d.dead_letter_retention_s
+    20, d.dead_letter_retention_s
   FROM __alkstore_dead_job d CROSS JOIN __alkstore_queue_setting s ON s.queue = coalesce(
     (SELECT o.queue FROM __alkstore_queue_setting o WHERE o.queue = d.queue AND o.notice_queue IS NOT NULL),
     substr(d.queue, 1, instr(d.queue, '/tenant=') - 1))
@@ -40,7 +40,7 @@ BEGIN
   INSERT INTO __alkstore_job_2 (
     id, queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
     created_at, run_at, ready, due_at)
-  SELECT e.job_id, e.queue, e.payload, 0, 3, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
+  SELECT e.job_id, e.queue, e.payload, 0, 20, 300, 5, e.dead_letter_retention_s, c.now, c.now, 1, 0
   FROM alkstore_enqueue e, __alkstore_clock c;
   DELETE FROM alkstore_enqueue WHERE job_id > 0;
 END;

@@ -18,7 +18,7 @@ CREATE VIEW IF NOT EXISTS alkstore_extend_calendar(name, spec, run_times, payloa
 CREATE TRIGGER IF NOT EXISTS __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
+  INSERT INTO __alkstore_check_calendar VALUES (NEW.spec, NEW.run_times, NEW.payloads);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
   INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
   SELECT name, NEW.run_times, NEW.payloads, planned_until FROM alkstore_schedule_details WHERE name = NEW.name;
@@ -41,7 +41,7 @@ BEGIN
       WHERE t.type NOT IN ('integer', 'real', 'text') OR CAST(t.value AS INTEGER) IS NOT +t.value
         OR CAST(t.value AS INTEGER) NOT BETWEEN -62135596800 AND 253370764799)
   END;
-  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
+  INSERT INTO __alkstore_check_payload SELECT NEW.payloads WHERE NEW.payloads IS NOT NULL;
   SELECT RAISE(ABORT, 'AK002 invalid_payload: payloads must be a JSON array with one element for each of run_times')
   WHERE json_type(NEW.payloads) <> 'array' OR json_array_length(NEW.payloads) <> json_array_length(NEW.run_times);
 END;

@@ -38,7 +38,7 @@ CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS 
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_payload(payload) SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
+  INSERT INTO __alkstore_check_payload SELECT NEW.payload WHERE NEW.payload IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: scheduled_for must be a Unix timestamp in seconds that is not in the future')
   WHERE NEW.scheduled_for IS NULL OR CAST(NEW.scheduled_for AS INTEGER) IS NOT NEW.scheduled_for
     OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);

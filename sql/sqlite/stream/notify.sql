@@ -36,8 +36,8 @@ CREATE VIEW IF NOT EXISTS alkstore_notify(channel, payload) AS SELECT NULL, NULL
 -- The two oldest messages are deleted separately. With IN, SQLite scans the table if ANALYZE ran while it was small.
 CREATE TRIGGER IF NOT EXISTS __alkstore_notify_call INSTEAD OF INSERT ON alkstore_notify
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('channel', NEW.channel);
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_stream_name VALUES ('channel', NEW.channel);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   SELECT RAISE(ABORT, 'AK002 invalid_payload: a message must be at most 7999 bytes') WHERE length(CAST(NEW.payload AS BLOB)) > 7999;
   INSERT INTO __alkstore_message(channel, payload, sent_at)
   SELECT

@@ -13,8 +13,8 @@ CREATE VIEW IF NOT EXISTS alkstore_publish(stream, payload) AS SELECT NULL, NULL
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_publish_call INSTEAD OF INSERT ON alkstore_publish
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream);
-  INSERT INTO __alkstore_check_payload(payload) VALUES (NEW.payload);
+  INSERT INTO __alkstore_check_stream_name VALUES ('stream', NEW.stream);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_event(stream, payload, published_at)
   SELECT
     NEW.stream,

@@ -45,7 +45,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_check_consumer(stream, name, event_offset) 
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_consumer_call INSTEAD OF INSERT ON __alkstore_check_consumer
 BEGIN
-  INSERT INTO __alkstore_check_stream_name(what, name) VALUES ('stream', NEW.stream), ('consumer', NEW.name);
+  INSERT INTO __alkstore_check_stream_name VALUES ('stream', NEW.stream), ('consumer', NEW.name);
   SELECT RAISE(ABORT, 'AK003 invalid_option: event_offset must be the offset of an event, or 0')
   WHERE CAST(NEW.event_offset AS INTEGER) IS NOT NEW.event_offset OR CAST(NEW.event_offset AS INTEGER) NOT BETWEEN 0 AND
     coalesce(

@@ -40,7 +40,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_scan_tenant(queue, name, step, max_changes,
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_scan_tenant_call INSTEAD OF INSERT ON __alkstore_scan_tenant
 BEGIN
-  INSERT INTO __alkstore_promote(queue, now) SELECT NEW.name, NEW.now
+  INSERT INTO __alkstore_promote SELECT NEW.name, NEW.now
   WHERE total_changes() < NEW.max_changes AND NEW.name <> NEW.queue || '/tenant=__alkstore_notices'
     AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.name);
   INSERT INTO __alkstore_turn(queue, served, scanned_at) SELECT NEW.queue, NEW.queue, NEW.now WHERE NEW.step IN (0, 50, 1000)

@@ -57,6 +57,21 @@ async def lifespan():
     events.append("close")
 
 
+@task
+def leave():
+    raise SystemExit(3)
+
+
+@task
+def count_queries():
+    events.append(len(connection.queries))
+    Group.objects.count()
+
+
+class Mailer:
+    def send(self): ...
+
+
 @task_options(name="groups.create", max_attempts=2)
 @task
 def create(name):
@@ -127,6 +142,28 @@ class Shared(WithGroups):
                 result = create.enqueue("a")
         self.assertEqual((result.status, result.attempts, len(dead)), ("FAILED", 2, 2))
         self.assertIs(result.errors[-1].exception_class, IntegrityError)
+
+    def test_an_exit_fails_the_task(self):
+        with backend(INLINE, RAISES=False):
+            result = leave.enqueue()
+        self.assertEqual((result.status, result.errors[-1].exception_class), ("FAILED", SystemExit))
+        with self.assertRaises(SystemExit):
+            leave.enqueue()
+
+    @override_settings(DEBUG=True)
+    def test_the_query_log_of_the_caller_is_kept(self):
+        Group.objects.count()
+        count_queries.enqueue()
+        self.assertGreater(events[-1], 0)
+
+    def test_a_method_causes_a_warning(self):
+        with self.assertWarnsRegex(UserWarning, "Mailer.send is a method"):
+            task(Mailer.send)
+
+    def test_the_backend_reports_that_its_app_is_missing(self):
+        self.assertEqual([*leave.get_backend().check()], [])
+        with self.modify_settings(INSTALLED_APPS={"remove": "alkstore.django"}):
+            self.assertEqual([each.id for each in leave.get_backend().check()], ["alkstore.W018"])
 
     def test_a_task_succeeds_only_if_its_writes_are_kept(self):
         cases = {"orm": False, "sql": connection.vendor == "sqlite", "atomic": True}

@@ -16,7 +16,7 @@ from alkstore.testing import drain
 URL = os.environ["ALKSTORE_URL"]
 options = conninfo_to_dict(URL)
 database = {"ENGINE": "django.db.backends.postgresql", "NAME": options.pop("dbname")}
-settings.configure(DATABASES={"default": database | {"OPTIONS": options}})
+settings.configure(DEBUG=True, DATABASES={"default": database | {"OPTIONS": options}})
 django.setup()
 app = App()
 
@@ -30,6 +30,7 @@ def backend_pid():
 def lose():
     with psycopg.connect(URL) as admin:
         admin.execute("SELECT pg_terminate_backend(%s, 10000)", [backend_pid()])
+    assert sum("pg_backend_pid" in query["sql"] for query in connection.queries) == 1
     print("survived", flush=True)
 
 

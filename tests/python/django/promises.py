@@ -170,14 +170,14 @@ class Tasks(TestCase):
         assert sent() == ["ada"]
 
     def test_tasks_run_by_priority_and_not_before_run_after(self):
-        send.enqueue("last")
+        send.using(run_after=timezone.now()).enqueue("last")
         send.using(priority=100).enqueue("first")
-        later = timezone.now() + timedelta(hours=1)
+        later = timezone.now().replace(microsecond=1) + timedelta(hours=1)
         delayed = send.using(run_after=later).enqueue("later")
         assert run_tasks() == 2
         assert sent() == ["first", "last"]
         job = store.queue("emails").get_job(int(delayed.id))
-        assert job.run_at == later.replace(microsecond=0)
+        assert job.run_at == later.replace(microsecond=0) + timedelta(seconds=1)
         assert job.max_attempts == 20  # of OPTIONS
 
     def test_a_snoozed_task_neither_fails_nor_finishes(self):

@@ -127,3 +127,35 @@ def test_only_jobs_with_equal_options_share_a_copy_of_their_task(site):
     seen = run_worker()
     assert sorted(seen["options"], key=str) == sorted(expected * 2, key=str)
     assert seen["copies"] == len(expected)
+
+
+DEBUG_PROJECT = """
+from importlib import import_module
+import django
+from django.conf import settings
+from django.core.management import call_command
+from django.db import connection
+
+settings.configure(
+    DEBUG=True,
+    DATABASES={"default": {"ENGINE": "alkstore.django.sqlite3", "NAME": "site.db"}},
+    INSTALLED_APPS=["alkstore.django"],
+    TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
+)
+django.setup()
+
+@import_module("django.tasks" if django.VERSION >= (6,) else "django_tasks").task
+def query():
+    connection.cursor().execute("SELECT 1")
+    print(len(connection.queries))
+
+call_command("migrate", verbosity=0)
+for _ in range(3):
+    query.enqueue()
+call_command("alkstore_worker", "--burst", verbosity=0)
+"""
+
+
+def test_a_worker_does_not_keep_the_queries_of_earlier_tasks(tmp_path):
+    output = subprocess.check_output([sys.executable, "-c", DEBUG_PROJECT], cwd=tmp_path, text=True)
+    assert output.split() == ["1", "1", "1"]

@@ -177,3 +177,12 @@ def test_unrunnable_jobs_alert_unless_a_deploy_soon_ends(store, target, command,
 
 def test_an_exporter_that_is_never_scraped(tmp_path):
     assert_alerts(tmp_path, [], {1: [], 2: ["ExporterDown"]})
+
+
+def test_failing_jobs_alert_unless_they_soon_recover(store, scrape, tmp_path):
+    healthy = scrape()
+    store.queue("q").enqueue_batch(range(50))
+    for job in store.queue("q").claim_batch("w", 50):
+        job.retry("no", delay_s=60)
+    assert_alerts(tmp_path, [scrape(), *[healthy] * 3], {1: [], 2: []})
+    assert_alerts(tmp_path, [scrape()] * 3, {1: [], 2: ["FailingJobs failing jobs"]})

@@ -6,6 +6,8 @@ import os
 import sqlite3
 
 import pytest
+import sqlalchemy
+from psycopg.conninfo import conninfo_to_dict
 from sqlalchemy import create_engine
 from sqlalchemy.pool import NullPool
 
@@ -106,7 +108,7 @@ def test_a_file_with_the_literal_name_is_not_abandoned(name, capsys):
     ("url", "expected"),
     [
         ("postgresql://", "postgresql:///new"),
-        ("postgresql+psycopg://u:p?#@[::1]:1,b/old", "postgresql://u:p?#@[::1]:1,b/new"),
+        ("postgresql+psycopg://u:p?#@[::1]:1,b/old", "postgresql://u:p%3F%23@[::1]:1,b/new"),
         ("postgres://?dbname=old&host=/run", "postgres:///new?host=/run"),
     ],
 )
@@ -117,3 +119,31 @@ def test_with_database_replaces_only_the_database_name(url, expected):
 def test_a_url_built_from_parameters_is_percent_encoded():
     url = postgres_url({"dbname": "a/b", "password": "p @?", "port": 1})
     assert url == "postgresql:///a%2Fb?password=p%20%40%3F&port=1"
+
+
+@pytest.mark.parametrize(
+    "rest",
+    [
+        "me@db/app?options=-c+timezone%3Dutc",
+        "me@db/app?options=-c timezone=utc&application_name=a%2Bb&sslmode=",
+        "me:a+b/c?d#e%@db:5433/app",
+        "me:a%40b@[::1]:5433/app",
+        "me@/app?host=a:1&host=b:2",
+        "me@/app?host=a&host=b",
+        "me@/app?host=a:1",
+        "me@/app?host=a,b&port=1,2",
+        "/app?host=/run/postgresql",
+    ],
+)
+def test_a_url_with_a_driver_is_read_as_sqlalchemy_reads_it(rest):
+    text = f"postgresql+psycopg://{rest}"
+    engine = sqlalchemy.create_engine(text)
+    _, expected = engine.dialect.create_connect_args(engine.url)
+    expected = {key: str(value) for key, value in expected.items() if key != "context"}
+    for given in text, engine.url, engine.url.set(drivername="postgresql"):
+        assert conninfo_to_dict(alkstore.target.url(given)) == expected
+
+
+def test_only_a_url_with_a_driver_has_the_spellings_of_sqlalchemy():
+    assert alkstore.target.url("postgresql://db/app?password=a+b").endswith("?password=a+b")
+    assert alkstore.target.url("postgresql+asyncpg://db/a?ssl=require").endswith("sslmode=require")

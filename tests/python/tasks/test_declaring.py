@@ -4,6 +4,7 @@ import functools
 import pickle
 import subprocess
 import sys
+import warnings
 from datetime import timedelta
 
 import pytest
@@ -101,3 +102,20 @@ def test_only_tasks_need_pydantic():
     done = subprocess.run([sys.executable, "-c", code], capture_output=True, text=True)
     assert done.stdout == "imported\n"
     assert 'pip install "pydantic>=2.14"' in done.stderr.splitlines()[-1]
+
+
+def test_a_method_that_is_declared_as_a_task_causes_a_warning():
+    app = App(":memory:", name="shop")
+
+    class Mailer:
+        def send(self, user_id=None): ...
+
+        @staticmethod
+        def ping(user_id): ...
+
+    with pytest.warns(UserWarning, match="Mailer.send is a method.*'self'") as caught:
+        app.task(name="send")(Mailer.send)
+    assert caught[0].filename == __file__
+    with warnings.catch_warnings(action="error"):
+        app.task(name="bound")(Mailer().send)
+        app.task(name="static")(Mailer.ping)

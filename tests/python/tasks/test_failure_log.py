@@ -70,6 +70,11 @@ def check_log(store, folder, command):
         assert len(found) == 1, log
         level = {"dies": "ERROR", "asks": "INFO", "succeeds": "INFO"}.get(name, "WARNING")
         assert found[0].startswith(f"{level} task jobs.{name} (job {job_id}, attempt 1) ")
+        released = {
+            "raises": ", attempt 1: the handler raised an exception",
+            "dies": " failed permanently and is dead after attempt 1: for good",
+        }
+        assert name not in released or f"job {job_id} in queue 'default'{released[name]}" in log
         frame = "Traceback" if name == "hangs_async" else f", in {name}\n"
         assert (frame in found[0]) == (name in TRACED), found[0]
         times = [*map(datetime.fromisoformat, re.findall(r"retry at (\S+Z)", found[0]))]

@@ -189,7 +189,7 @@ def _register_stats(commands: Subparsers) -> None:
         grant="viewer",
         details=f"Jobs are counted as {', '.join(COUNTS)}. A lapsed job is one whose lease has "
         "expired. A waiting job waits for its children, or for an earlier job with the same "
-        "serial key. "
+        "serial key. RETRYING counts those of the delayed jobs that have failed an attempt. "
         'LIMIT starts with "held" if the limit holds back jobs, so more workers would not help. '
         "A queue's row includes its tenants. With QUEUE, the command lists the tenants of that "
         "queue that have the most ready jobs.",
@@ -328,7 +328,7 @@ def _table_lines(
     titles = {"delayed": "DELAYED", "processing": "RUNNING"}
     if not of_tenants and options.tenant is None:
         titles |= {"workers": "WORKERS", "done_per_minute": "JOBS/MIN"}
-    for count in (*_OPTIONAL_COUNTS, "tenants"):
+    for count in (*_OPTIONAL_COUNTS, "tenants", "retrying"):
         if any(row.get(count) for row in queues):
             titles[count] = count.upper()
     cells = []

@@ -18,6 +18,7 @@ from ...errors import InvalidOption, InvalidSpec
 from .cron_syntax import (
     ALIASES,
     StoredExpression,
+    day_warnings,
     normalize,
     step_warnings,
     weekday_warnings,
@@ -96,7 +97,8 @@ class Cron:
     the first of six fields. An expression that a user enters can therefore run every second.
 
     Sunday is 0 or 7. Weekday numbers in an expression with `?` cause a warning, because Quartz
-    counts Sunday as 1. So does a step that exceeds its field, such as `*/90` as the minute.
+    counts Sunday as 1. So does a step that exceeds its field, such as `*/90` as the minute, and an
+    expression that restricts both day fields, which runs when either matches.
 
     The database stores the next 256 run times of a `Cron` or `Daily` task. The app's workers and
     `alkstore run-schedules` add more, and `alkstore doctor` warns before they run out. Other
@@ -141,7 +143,8 @@ class Cron:
         if first is None:
             raise _invalid(text, "never occurs. Check the day of the month, month and weekday.")
         if not isinstance(text, StoredExpression):
-            for warning in (*step_warnings(self.expression), *weekday_warnings(text)):
+            found = [*step_warnings(self.expression), *day_warnings(self.expression)]
+            for warning in (*found, *weekday_warnings(text)):
                 warnings.warn(warning, stacklevel=3)
 
     def __str__(self) -> str:

@@ -141,3 +141,14 @@ def step_warnings(expression: str) -> Iterator[str]:
                 f"{field.cycle}, because a step restarts each {field.cycle}; "
                 f"{interval if field.unit else 'remove the step'}"
             )
+
+
+def day_warnings(expression: str) -> Iterator[str]:
+    """Describe a normalized expression in which either day field suffices, unlike in Celery."""
+    days = expression.split()[-3::2]
+    if len(days) == 2 and not any(text.startswith("*") for text in days):
+        yield (
+            f"cron expression {expression!r} runs when either the day of the month {days[0]!r} or "
+            f"the day of the week {days[1]!r} matches, whereas Celery requires both; for the "
+            "first Tuesday, write '* * tue#1', and to keep both sets of days, use two schedules"
+        )

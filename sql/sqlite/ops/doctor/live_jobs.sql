@@ -84,7 +84,7 @@ SELECT
   END || ': '
     || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
-    || ' ready to run',
+    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'

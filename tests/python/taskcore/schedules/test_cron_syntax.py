@@ -1,5 +1,7 @@
 """The accepted spellings of cron expressions, and the errors and warnings about them."""
 
+import warnings
+
 import pytest
 
 from alkstore import InvalidSpec
@@ -89,3 +91,12 @@ def test_weekday_numbers_in_a_quartz_expression_cause_a_warning(days):
         found = [Cron(f"0 0 9 ? * {each}") for each in (*clear, days)]
     assert [each.filename for each in caught] == [__file__]
     assert found[-1] == Cron(f"0 0 9 * * {days}")
+
+
+def test_restricting_both_day_fields_causes_a_warning():
+    for expression in "0 9 1-7 * tue", "0 0 9 13 * 5", "0 9 1-31 * mon":
+        with pytest.warns(UserWarning, match="either.*tue#1"):
+            Cron(expression)
+    with warnings.catch_warnings(action="error"):
+        for expression in "0 9 * * tue#1", "0 9 */100,1-7 * tue", "0 9 1 * ?", "@daily":
+            Cron(expression)
