@@ -41,9 +41,9 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT job_id, condition, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, serial_key
   FROM alkstore.jobs WHERE queue = 'n' $$,
-  '2|ready|0|3|300|5|1000000002|1000000002|NULL');
+  '2|ready|0|20|300|5|1000000002|1000000002|NULL');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('n', 'w') $$, '2');
-SELECT pg_temp.verdict('[dead-notice] a notice is a ready job with default options, whatever those of the dead job');
+SELECT pg_temp.verdict('[dead-notice] a notice is a ready job with 20 attempts and default options, whatever those of the dead job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_dead_notice('q', 'n');
@@ -99,7 +99,7 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT condition, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, serial_key
   FROM alkstore.jobs WHERE queue = 'n' $$,
-  'ready|0|3|300|5|1000000002|1000000002|NULL');
+  'ready|0|20|300|5|1000000002|1000000002|NULL');
 SELECT pg_temp.expect($$ SELECT alkstore.enqueue('q', '4') $$, '4');
 SELECT pg_temp.verdict('[dead-notice] an enqueue that replaces an expired duplicate sends a notice, and returns its own ID');
 

@@ -35,7 +35,7 @@ INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('', 'n');
 SELECT * FROM alkstore_queue_settings ORDER BY queue;
 --> q|NULL|n
 
--- [dead-notice] a notice is a ready job with default options, whatever those of the dead job
+-- [dead-notice] a notice is a ready job with 20 attempts and default options, whatever those of the dead job
 INSERT INTO alkstore_set_dead_notice(queue, notice_queue) VALUES ('q', 'n');
 INSERT INTO alkstore_enqueue(queue, payload, priority, max_attempts, serial_key) SELECT 'q', value, 5, 9, 'k' FROM json_each('[1]');
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
@@ -46,7 +46,7 @@ SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
 --> {"queue":"q","job_id":1,"last_error":"broken","died_at":1000000002}
 SELECT job_id, condition, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, serial_key
   FROM alkstore_jobs WHERE queue = 'n';
---> 2|ready|0|3|300|5|1000000002|1000000002|NULL
+--> 2|ready|0|20|300|5|1000000002|1000000002|NULL
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('n', 'w');
 SELECT job_id FROM alkstore_claimed;
 --> 2
@@ -107,7 +107,7 @@ SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
 --> {"queue":"q","job_id":1,"last_error":"expired","died_at":1000000002}
 SELECT condition, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, serial_key
   FROM alkstore_jobs WHERE queue = 'n';
---> ready|0|3|300|5|1000000002|1000000002|NULL
+--> ready|0|20|300|5|1000000002|1000000002|NULL
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '4') RETURNING job_id;
 --> 4
 
@@ -124,7 +124,7 @@ SELECT payload FROM alkstore_jobs WHERE queue = 'n' ORDER BY job_id;
 --> {"queue":"q","job_id":1,"last_error":"expired","died_at":1000000002}
 SELECT condition, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, serial_key
   FROM alkstore_jobs WHERE queue = 'n';
---> ready|0|3|300|5|1000000002|1000000002|NULL
+--> ready|0|20|300|5|1000000002|1000000002|NULL
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '4') RETURNING job_id;
 --> 4
 
