@@ -2,7 +2,7 @@
 
     python -m bench batches    # about two minutes
 
-A run on both engines rewrites the table in docs/performance.md.
+A run on both engines rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

@@ -171,4 +171,9 @@ def main() -> None:
         table = report.table(header, rows.values())
         text = f"{table}\n\nMedians and ranges of {args.rounds} rounds; {report.conditions()}."
         print(text)
-        report.publish("command", text, to_page=not (args.engine or args.only) and args.scale == 1)
+        report.publish(
+            "command",
+            text,
+            to_page=not (args.engine or args.only) and args.scale == 1,
+            page=report.SUMMARY,
+        )

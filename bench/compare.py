@@ -10,7 +10,7 @@ It installs the peers into build/peers and starts a PostgreSQL server (PG=18 sel
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
 The contestants take turns at each exercise. After three rounds, only alkstore and its close rivals
 continue, for as many rounds as there is time. The results are saved after every round, and those of
-a run with all peers also go into docs/performance.md.
+a run with all peers also go into docs/performance.md and bench/README.md.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -136,10 +136,13 @@ class Comparison:
         if self._sql_section:
             parts += ["## Bulk enqueue in SQL", self._sql_section]
         text = "\n\n".join(parts)
+        summary = page.summary(engines)
+        report.publish("compare", summary, to_page=to_page, page=report.SUMMARY)
         report.publish("compare", text, to_page=to_page)
+        report.save("compare.md", text := f"{summary}\n\n{text}\n")
         report.save("performance.svg", picture := chart(engines))
         if to_page:
-            report.PAGE.with_suffix(".svg").write_text(picture)
+            report.DETAILS.with_name("performance.svg").write_text(picture)
         return text
 
 

@@ -1,6 +1,6 @@
 """The CPU time that alkstore adds to the rest of an application on SQLite.
 
-    python -m bench footprint    # about two minutes; rewrites its table in docs/performance.md
+    python -m bench footprint    # about two minutes; rewrites its table in bench/README.md
 
 Each row compares an operation with a baseline, in new processes and in interleaved rounds. The
 Django project has the apps auth, contenttypes and sessions, and no middleware.

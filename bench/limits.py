@@ -3,7 +3,7 @@
     python -m bench limits    # about a minute
 
 Workers poll only once a minute, so a lost wake-up notification would show in the result. A run
-on both engines rewrites the table in docs/performance.md.
+on both engines rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

@@ -3,7 +3,7 @@
     python -m bench network    # about a minute
     python -m bench network --against 0.12.0 --only queues    # ratios to a release
 
-A complete run rewrites the table in docs/performance.md.
+A complete run rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

@@ -4,7 +4,7 @@
     python -m bench overhead --against 0.10.0    # ratios to a release
 
 The baseline is a database in which no queue has settings. Each call is a prepared statement in its
-own transaction. A run without options rewrites the table in docs/performance.md.
+own transaction. A run without options rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

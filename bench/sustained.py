@@ -5,7 +5,7 @@
 
 Each contestant gets a new PostgreSQL server with the default memory, autovacuum and checkpoint
 settings. Its result is saved in build/bench as soon as it finishes. The table in
-docs/performance.md is then rewritten from all saved results with the same options, so the
+bench/README.md is then rewritten from all saved results with the same options, so the
 contestants can run in separate invocations.
 """
 

@@ -2,7 +2,7 @@
 
     python -m bench tenants    # about three minutes
 
-A run on both engines with the default number of tenants rewrites the table in docs/performance.md.
+A run on both engines with the default number of tenants rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

@@ -2,7 +2,7 @@
 
     python -m bench waits    # about 35 seconds
 
-A run on both engines rewrites the table in docs/performance.md.
+A run on both engines rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

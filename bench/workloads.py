@@ -5,7 +5,7 @@
     python -m bench workloads --against 0.8.1                        # ratios to that release
 
 Each rate is divided by the rate of plain jobs in the same round. A run of all workloads on both
-engines rewrites the table in docs/performance.md.
+engines rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations

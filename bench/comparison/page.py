@@ -5,11 +5,22 @@ from __future__ import annotations
 import inspect
 
 import alkstore
-from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, RANKED, Metric, Results
+from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, HEADLINES, RANKED, Metric, Results
 from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
 from bench.harness.report import conditions, short, table
 from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
+
+RATIO_HEADER = ["Above 1 is better", "rival", "alkstore", "alkstore tasks", "rounds"]
+
+
+def summary(engines: dict[str, Results]) -> str:
+    """Return the main ratios, which `markdown` leaves out."""
+    tables = (
+        f"## On {title}\n\n{table(RATIO_HEADER, ratio_rows(results, HEADLINES))}"
+        for title, results in engines.items()
+    )
+    return "\n\n".join([f"{conditions()}.", *tables])
 
 
 def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
@@ -21,15 +32,8 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     for title, results in engines.items():
         peers = list({peer: None for by_peer in results.values() for peer in by_peer})
         parts.append(f"## On {title}")
-        if rows := ratio_rows(results):
-            header = [
-                "Above 1 is better",
-                "rival",
-                "alkstore",
-                "alkstore tasks",
-                "rounds",
-            ]
-            parts.append(table(header, rows))
+        if rows := ratio_rows(results, [metric for metric in RANKED if metric not in HEADLINES]):
+            parts.append(table(RATIO_HEADER, rows))
         for group in GROUPS:
             if metrics := [metric for metric in group if metric in results]:
                 entrants = [peer for peer in peers if peer.django == (group is DJANGO)]
@@ -64,10 +68,10 @@ def held_jobs_table(results: Results, peers: list[Peer]) -> str:
     return table(["Jobs held by a worker", "configured", CLAIMED.title], rows)
 
 
-def ratio_rows(results: Results) -> list[list[object]]:
+def ratio_rows(results: Results, metrics: list[Metric]) -> list[list[object]]:
     """Compare alkstore and its tasks layer with the best rivals in each metric, round by round."""
     rows: list[list[object]] = []
-    for metric in RANKED:
+    for metric in metrics:
         samples = results.get(metric, {})
         by_name = {peer.name: values for peer, values in samples.items()}
         for rival in best_rivals(metric, samples):

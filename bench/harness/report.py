@@ -1,4 +1,4 @@
-"""Formats results as Markdown, saves them, and writes them into docs/performance.md."""
+"""Formats results as Markdown, saves them, and writes them into their pages."""
 
 from __future__ import annotations
 
@@ -12,7 +12,8 @@ from datetime import date
 from pathlib import Path
 
 ROOT = Path(__file__).resolve().parents[2]
-PAGE = ROOT / "docs" / "performance.md"
+SUMMARY = ROOT / "docs" / "performance.md"
+DETAILS = ROOT / "bench" / "README.md"
 RESULTS = ROOT / "build" / "bench"
 BEGIN, END = "<!-- python -m bench {} writes this -->\n", "<!-- until here -->\n"
 
@@ -43,15 +44,15 @@ def save(file: str, text: str) -> None:
     (RESULTS / file).write_text(text)
 
 
-def publish(name: str, text: str, *, to_page: bool) -> None:
-    """Save a result as build/bench/NAME.md and, with `to_page`, between its marks in the manual."""
+def publish(name: str, text: str, *, to_page: bool, page: Path = DETAILS) -> None:
+    """Save a result as build/bench/NAME.md and, with `to_page`, between its marks in the page."""
     save(f"{name}.md", text + "\n")
     if to_page:
-        before, begin, rest = PAGE.read_text().partition(BEGIN.format(name))
+        before, begin, rest = page.read_text().partition(BEGIN.format(name))
         _, end, after = rest.partition(END)
         if not end:
-            raise SystemExit(f"{PAGE} has no marks for {name}. The result is in {RESULTS}.")
-        PAGE.write_text(f"{before}{begin}{text}\n{end}{after}")
+            raise SystemExit(f"{page} has no marks for {name}. The result is in {RESULTS}.")
+        page.write_text(f"{before}{begin}{text}\n{end}{after}")
 
 
 def progress(text: str) -> None:

@@ -1138,7 +1138,7 @@ END;
 --
 -- - `parent_id`: the parent's job ID.
 -- - `job_id`, `queue`: the child.
--- - `outcome`: NULL while the child is live, also after a revive, and otherwise `dead` or `cancelled`.
+-- - `outcome`: NULL while the child is live, also after a `revive`, and then `dead` or `cancelled`.
 --
 -- Example:
 --   SELECT job_id, outcome FROM alkstore_child_jobs WHERE parent_id = 1;
@@ -1239,12 +1239,11 @@ BEGIN
   DELETE FROM __alkstore_ended_batch WHERE id = NEW.id;
 END;
 
--- alkstore_set_progress: Stores the progress of a claimed job, which `alkstore_status` shows. Later attempts can read it,
--- so it also serves as a checkpoint. It does not extend the lease. The value is deleted with the job, unless the queue
--- records history when the job is acked or cancelled.
+-- alkstore_set_progress: Stores the progress of a claimed job. Later attempts can read it, so it also serves as a
+-- checkpoint. The call does not extend the lease. It is deleted with the job, unless the queue has history.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
--- - `progress`: JSON text of at most 8192 bytes. NULL (the default) clears the progress.
+-- - `progress`: JSON text of at most 8192 bytes. NULL clears the progress.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
 -- job is no longer processing under that attempt. In that case nothing changes.
@@ -1296,16 +1295,16 @@ BEGIN
   INSERT INTO __alkstore_save_status(id, queue, value) VALUES (NEW.job_id, NEW.queue, NEW.progress);
 END;
 
--- alkstore_set_result: Stages the result of a claimed job. `alkstore_status` shows it once the same attempt has been acked,
--- for as long as the queue keeps its history. The queue must record history. A later call replaces both values.
+-- alkstore_set_result: Stores the result of a claimed job, replacing an earlier one. The result becomes visible when the
+-- same attempt is acked, and is kept as long as the history. The queue must have history.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
--- - `result`: JSON text of at most 1048576 bytes, or NULL (the default) for no result.
--- - `error`: a message that says why there is no result, shown as `result_error`.
+-- - `result`: JSON text of at most 1048576 bytes, or NULL for no result.
+-- - `error`: why there is no result, shown as `result_error`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes, except that an `error` without a `result` is
--- still stored for an attempt that was acked with neither.
+-- job is no longer processing under that attempt. In that case nothing changes, except that an `error` without a `result`
+-- is still stored for an attempt that was acked with neither.
 --
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 --
@@ -2159,13 +2158,13 @@ BEGIN
   INSERT INTO __alkstore_admit_shared VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 
--- alkstore_find_claims: Finds the jobs that a call of `alkstore_claim_next` or `alkstore_claim_with_capacity` has claimed, for a worker that did
--- not receive its result. If that call has not claimed any jobs yet, it never will. Use it before the instance claims
--- from the queue again.
+-- alkstore_find_claims: Returns the jobs that a call of `alkstore_claim_next` or `alkstore_claim_with_capacity` has
+-- claimed, for a worker that did not receive its reply. If that call has not claimed any jobs yet, it never will. Use it
+-- before the instance claims from the queue again.
 --
 -- - `queue`: the queue name.
 -- - `instance`, `request`: the values that were passed to that call.
--- - `peek`: if 1, the call changes no claim, so one that is still on its way can succeed. Default: 0.
+-- - `peek`: if 1, the call changes nothing, so a claim that is still on its way can succeed. Default: 0.
 --
 -- Read the jobs whose claims are still valid as after `alkstore_claim`.
 --
@@ -2256,9 +2255,8 @@ END;
 -- - `queue`, `worker_id`, `n`, `outbox`: the same as in `alkstore_claim`.
 -- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
 --   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
--- - `idle`: 1 if the worker has no other jobs, and 0 otherwise. Only an idle worker gets a job that must run `alone`.
---   Default: 1.
--- - `instance`, `request`: an optional name for this call, which `alkstore_find_claims` takes if the result is lost.
+-- - `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: 1.
+-- - `instance`, `request`: an optional name for this call, which `alkstore_find_claims` takes if the reply is lost.
 --   `instance` is a random text that no other worker uses, and `request` a number that grows with each call.
 --
 -- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`.
@@ -2647,12 +2645,12 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
--- alkstore_release: Returns a claimed job to its queue unprocessed, for example during a graceful shutdown or when a
--- remote service asks the worker to slow down. The claim does not count toward `max_attempts`.
+-- alkstore_release: Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The claim
+-- does not count toward `max_attempts`.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
--- - `delay_s`: seconds until the job can be claimed again, which becomes its `run_at`. With 0 or NULL (the default), the
---   job is ready immediately and keeps its `run_at`.
+-- - `delay_s`: seconds until the job can be claimed again, which becomes its `run_at`. With 0 or NULL, the job is ready
+--   immediately and keeps its `run_at`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
 -- job is no longer processing under that attempt. In that case nothing changes.
@@ -2920,14 +2918,13 @@ BEGIN
   INSERT INTO __alkstore_end_batch(id, state) VALUES (NEW.id, 'cancelled');
 END;
 
--- alkstore_cancel_batch: Cancels the job `job_id` of `queue` together with its live children and nested batches. It marks
--- the batch, so that the parent cannot be claimed and accepts no more children, and then does a limited amount of work.
--- Repeat the call, in a new transaction each time, until `alkstore_cancelled` shows `done`.
+-- alkstore_cancel_batch: Cancels the job `job_id` of `queue` and its live children, including nested batches. From the
+-- first call on, the parent cannot be claimed and `alkstore_add_children` fails for it. Repeat the call, in a new
+-- transaction each time, until `alkstore_cancelled` shows `done`.
 --
--- - `n`: the maximum number of jobs to delete. With 0, the batch is only marked. Default: 1000.
+-- - `n`: the maximum number of jobs to delete in this call. With 0, the call only marks the batch. Default: 1000.
 --
--- A parent is deleted after its live children. A job without children is simply cancelled. Dead jobs stay dead, but the
--- live children of a dead parent are cancelled. Make only one call per statement.
+-- A parent is deleted after its children, and dead jobs stay dead. Make only one call per statement.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -3210,7 +3207,8 @@ END;
 -- - `payload`: the new JSON text.
 -- - `delay_s`: seconds from now until the job is due. Default: its `run_at` does not change.
 -- - `max_delay_s`: limits `delay_s`, so that the job is due at most this many seconds after it was enqueued. Once that
---   time has passed, the job keeps its payload and loses its `unique_key`, and no row is returned. Default: no limit.
+--   time has passed, the job keeps its payload and loses its `unique_key`, and the call returns no row. Default: no
+--   limit.
 --
 -- With `RETURNING`, the statement returns a row if the payload was replaced, and no row if there is no such job.
 --
@@ -3337,8 +3335,8 @@ CREATE VIEW IF NOT EXISTS alkstore_debounced(job_id) AS
 SELECT id FROM __alkstore_key NOT INDEXED WHERE unique_key IS NOT NULL ORDER BY id DESC LIMIT 1;
 
 -- alkstore_revive: Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all
--- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
--- A revived child rejoins its batch, and a revived parent waits for its live children.
+-- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`. A
+-- child rejoins its batch, and a parent waits for its live children again.
 --
 -- With `RETURNING`, the statement returns a row if the job was revived, and no row if the queue has no such dead job.
 --
@@ -3424,8 +3422,8 @@ END;
 -- tenants. Read the counts from `alkstore_swept`.
 --
 -- - `outbox`: the name of an outbox, given instead of `queue`.
--- - `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs and history records, so
---   repeat it until both counts are below `n`. Default: no limit.
+-- - `n`: the batch size. The call moves at most `n` jobs and deletes at most `n` dead jobs and history records, so repeat
+--   it until both counts are below `n`. NULL means no limit.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -3641,7 +3639,8 @@ BEGIN
 END;
 
 -- alkstore_recover_claims: Ends the claims of a dead worker as `alkstore_end_claims` does, but leaves jobs with a
--- `serial_key` to their leases. Use it for automatic recovery, because a command of the dead worker may still be running.
+-- `serial_key` to their leases. Use it for automatic recovery, because a statement or command of the dead worker may
+-- still be running.
 --
 -- - `queue`, `worker_id`, `job_id`, `attempt`: as in `alkstore_end_claims`.
 -- - `except_ids`: a JSON array with the IDs of further jobs to leave, such as those that held a lock.
@@ -4030,7 +4029,7 @@ END;
 -- - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `alkstore_claim_with_capacity`.
 -- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, only one attempt or a rate limit
 --   are claimed only among the first `capacity` jobs. Default: `n`.
--- - `prefetch_keys`: 1 if jobs with a `serial_key` may exceed the capacity. Default: 0.
+-- - `prefetch_keys`: whether jobs with a `serial_key` may exceed the capacity. Default: 0.
 --
 -- Read the jobs as after `alkstore_claim`, and the reason for a short batch from `alkstore_claim_stop`. After `more`,
 -- call again at once. After any other call without jobs, wait for a change of the database or the next second.
@@ -5825,12 +5824,12 @@ END;
 
 
 -- Erasure
--- alkstore_purge_history: Deletes the recorded attempts, results and finished batches of `queue` and its tenants, whatever period
--- they were written with. Repeat the call, in a new transaction each time, until `alkstore_deleted` shows `done`. Live
--- and dead jobs are not affected. Make only one call per statement.
+-- alkstore_purge_history: Deletes the recorded attempts, results and finished batches of `queue` and its tenants,
+-- whatever their `keep_s` was. Repeat the call, in a new transaction each time, until `alkstore_deleted` shows `done`.
+-- Live and dead jobs are not affected. Make only one call per statement.
 --
 -- - `older_than_s`: delete the records that ended at least this many seconds ago. 0 deletes all of them.
--- - `n`: the maximum number of records to delete. Default: 1000.
+-- - `n`: the maximum number of records to delete in this call. Default: 1000.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -5989,8 +5988,8 @@ BEGIN
   INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
 END;
 
--- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the effect of
--- `alkstore_set_result` and `alkstore_ack`. The queue must record history.
+-- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the
+-- effect of `alkstore_set_result` and `alkstore_ack`. The queue must have history.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 -- - `result`, `error`: the same as in `alkstore_set_result`.
@@ -6020,7 +6019,7 @@ END;
 -- invalid. Make only one call per statement.
 --
 -- - `tenant`: the text after `/tenant=` in the names of its queues.
--- - `n`: the maximum number of records to delete. Default: 1000.
+-- - `n`: the maximum number of records to delete in this call. Default: 1000.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -6294,15 +6293,16 @@ SELECT
   died_at, released, +condition, unique_key, serial_key
 FROM alkstore_dead_jobs;
 
--- alkstore_batches: Lists the jobs that were given a child, with the counts of their direct children. If the parent's
--- queue records history, the final counts stay for its `keep_s` after the parent is acked or cancelled.
+-- alkstore_batches: Lists the jobs that were given children, and counts their direct children. If the parent's queue has
+-- history, the final counts remain for `keep_s` after the parent is acked or cancelled; see `alkstore_set_history`.
 --
--- - `job_id`, `queue`: the parent.
--- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
---   history, also `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
+-- - `job_id`, `queue`, `created_at`: the parent, and when it was enqueued.
+-- - `state`: `waiting` until the parent is claimed, and then `started`; `cancelling` during `alkstore_cancel_batch`;
+--   `dead`; or, with history, `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims
+--   were released.
 -- - `total`: the number of children, which is the sum of the next four columns.
--- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
--- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
+-- - `remaining`, `succeeded`, `dead`, `cancelled`: the children that are live, or were acked, dead-lettered or cancelled.
+-- - `ended_at`: when the parent was acked or cancelled, or NULL.
 --
 -- Example:
 --   SELECT state, total, remaining, dead FROM alkstore_batches WHERE queue = 'emails' AND job_id = 1;
@@ -6332,22 +6332,21 @@ SELECT
   (SELECT s.state FROM __alkstore_batch_state s WHERE s.id = c.parent_id)
 FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
 
--- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. A job that was acked or cancelled
--- has a row only while its queue keeps history. Without a row the job is unknown: it may have ended, been discarded, or
--- never have existed.
+-- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. An unknown job has no row, and
+-- that includes a job that ended without history.
 --
 -- - `job_id`, `queue`: the job.
--- - `state`: `waiting` (pending, or its lease has expired), `running`, `dead`, `succeeded` or `cancelled`.
+-- - `state`: `waiting`, `running` (it has a valid claim), `dead`, `succeeded`, `cancelled`.
 -- - `attempts`: the latest attempt number.
--- - `created_at`, `run_at`: when the job was enqueued and was due. `created_at` can be NULL after an ack or a cancel.
--- - `started_at`, `ended_at`: when the current or final claim was made (NULL while pending), and when the job ended.
--- - `error`: the latest stored error, which can be that of an earlier attempt.
--- - `progress`: the JSON given to `alkstore_set_progress`.
--- - `result`, `result_error`: the values that the acked attempt gave to `alkstore_set_result`.
--- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: the job's row in `alkstore_batches`, or NULL.
+-- - `created_at`, `run_at`: when the job was enqueued and due. `created_at` can be NULL after an ack or cancel.
+-- - `started_at`, `ended_at`: when the current or final attempt was claimed, and when the job ended.
+-- - `error`: the latest stored error, even if a later attempt succeeded.
+-- - `progress`: the value of `alkstore_set_progress`.
+-- - `result`, `result_error`: the values of `alkstore_set_result`, once that attempt has been acked.
+-- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: for a parent, its row of `alkstore_batches`.
 --
--- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all jobs,
--- for example if the tables were almost empty at the last `ANALYZE`.
+-- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all
+-- jobs, for example if the tables were almost empty at the last `ANALYZE`.
 --
 -- Example:
 --   SELECT state, progress, result, error FROM alkstore_status WHERE job_id = 1;

@@ -16,6 +16,11 @@ BUILD = ROOT / "build" / "site"
 PAGES = BUILD / "pages"
 INSTALLERS = "docs/install"
 
+FOLDERS = ("bench", "examples", "python", "tests")
+# A user's search leaves out the pages for implementers, which would bury the guides.
+UNSEARCHED = ("CONTRIBUTING", "docs/contract", "docs/development", "python/", "sql/", "tests/")
+NO_SEARCH = "---\nsearch:\n  exclude: true\n---\n"
+
 PICTURES = (".svg", ".png")
 # A link to a source file or folder in the repository. Group 1 is its path.
 SOURCE = re.compile(r"(?<=\]\()(?!https:|#)([^)#]+)(?<!\.md)(?<!\.svg)(?<!\.png)(?=\))")
@@ -23,7 +28,7 @@ SOURCE = re.compile(r"(?<=\]\()(?!https:|#)([^)#]+)(?<!\.md)(?<!\.svg)(?<!\.png)
 
 def main() -> None:
     shutil.rmtree(BUILD, ignore_errors=True)
-    for folder in (ROOT, ROOT / "examples", ROOT / "bench", *ROOT.glob("docs/**/")):
+    for folder in (ROOT, *(ROOT / name for name in FOLDERS), *ROOT.glob("docs/**/")):
         for page in folder.glob("*.md"):
             copy(page)
     shutil.copytree(ROOT / INSTALLERS, PAGES / INSTALLERS)
@@ -36,7 +41,7 @@ def main() -> None:
 def write(page: str, text: str) -> None:
     file = PAGES / page
     file.parent.mkdir(parents=True, exist_ok=True)
-    file.write_text(text)
+    file.write_text(NO_SEARCH + text if page.startswith(UNSEARCHED) else text)
 
 
 def copy(page: Path) -> None:

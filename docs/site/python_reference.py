@@ -67,6 +67,10 @@ CONSTRUCTED |= {"App", "Cron", "Daily", "OpenTelemetry"}
 # Modules that export names of the package a second time.
 ALIAS_MODULES = ("alkstore.types", "alkstore.worker")
 
+# Django's task has these methods with its own arguments or results. The others are as in `Task`.
+OWN_DJANGO_METHODS = {"using", "enqueue_batch", "aenqueue_batch"}
+
+ASYNC_VERSION = re.compile(r"The async version of `(?:\w+\.)?(\w+)\(\)`\.")
 SECTION = re.compile(r"(Args|Attributes|Returns|Yields|Raises):\n(.*)", re.DOTALL)
 ITEM = re.compile(r"^(\*{0,2}\w+(?:, \w+)*): ", re.MULTILINE)
 
@@ -78,11 +82,14 @@ class Reference:
         self.undocumented: list[str] = []
         self._described: dict[tuple[type, str], str] = {}  # the heading of each member
         self._contents: list[str] = []
+        self._paths: dict[int, str] = {}  # of each object that has been described, by id()
         body = [block for topic in TOPICS for block in self._topic(topic)]
         blocks = [
             "# Python API reference",
             f"<!-- Generated from the docstrings. Do not edit; run `{COMMAND}`. -->",
             *markdown(api.docstring(import_module("alkstore"))),
+            "In signatures, `Duration` is `float | timedelta`, and an argument whose default is\n"
+            "None also accepts None.",
             "## Contents",
             "\n".join(self._contents),
             *body,
@@ -93,15 +100,21 @@ class Reference:
     def _topic(self, topic: str) -> Iterator[str]:
         yield f"## {topic}"
         self._contents.append(f"- {link(topic, topic)}")
+        repeated = []
         for entry in TOPICS[topic].split():
             submodule, _, name = entry.rpartition(":")
             module = f"alkstore.{submodule}".rstrip(".")
             if "@" in name:
                 yield from self._store_methods(f"alkstore.{name.partition('@')[2]}")
+            elif name and (first := self._paths.get(id(getattr(import_module(module), name)))):
+                repeated.append(link(f"`{module}.{name}`", first))
             elif name:
                 yield from self._entry(module, name)
             else:
                 yield from markdown(api.docstring(import_module(module)))
+        if repeated:
+            yield f"### Names that {topic} shares with tasks"
+            yield wrap(f"These are the same objects: {', '.join(repeated)}.")
 
     def _store_methods(self, module: str) -> Iterator[str]:
         store = import_module("alkstore").Store
@@ -113,6 +126,8 @@ class Reference:
 
     def _entry(self, module: str, name: str) -> Iterator[str]:
         path, value = f"{module}.{name}", pkgutil.resolve_name(f"{module}:{name}")
+        if module.startswith("alkstore.tasks"):
+            self._paths[id(value)] = path
         yield f"### `{path}`"
         if inspect.isfunction(value) or name in CONSTRUCTED:
             yield fenced(api.signature(name, value))
@@ -132,7 +147,13 @@ class Reference:
         members.sort(key=lambda each: each.name != "enqueue")  # what most readers look for
         if name == "Store":
             members = [each for each in members if each.owner.__module__ not in STORE_TOPICS]
-        methods = [each.name for each in members if each.function and self._is_new(each)]
+        if name == "AlkstoreTask":
+            of_task = {n: at for (_, n), at in self._described.items() if at.startswith("Task.")}
+            for each in members:
+                if each.doc and each.name in of_task.keys() - OWN_DJANGO_METHODS:
+                    self._described[each.owner, each.name] = of_task[each.name]
+        new = (each for each in members if each.function and self._is_new(each))
+        methods = [each.name for each in new if not ASYNC_VERSION.fullmatch(each.doc)]
         listed = ", ".join(link(f"`{method}`", _heading(name, method)) for method in methods)
         title = link(f"`{path.removeprefix('alkstore.')}`", path)
         self._contents.append(wrap(f"{title}: {listed}" if listed else title, "    - "))
@@ -146,8 +167,7 @@ class Reference:
         if overrides := [f"`{name}.{each.name}`" for each in members if _overrides(each)]:
             yield wrap(f"These members implement the base class's API: {', '.join(overrides)}.")
         if shared := [each for each in members if (each.owner, each.name) in self._described]:
-            yield "The following members are described above:"
-            yield "\n".join(self._shared(name, each) for each in shared)
+            yield from self._shared(name, shared)
         attributes = [each for each in new if not each.function]
         arguments = [a for a in attributes if not a.doc and re.search(rf"\b{a.name}: ", doc)]
         if arguments:
@@ -155,10 +175,19 @@ class Reference:
             yield wrap(f"These arguments are also available as attributes: {listed}.")
         if others := [each for each in attributes if each not in arguments]:
             yield "**Attributes**"
-            yield "\n".join(self._attribute(name, each) for each in others)
+            alike: dict[str, list[api.Member]] = {}
+            for each in others:
+                alike.setdefault(each.doc or each.name, []).append(each)
+            yield "\n".join(self._attributes(name, group) for group in alike.values())
+        twins = {sync[1]: each for each in new if (sync := ASYNC_VERSION.fullmatch(each.doc))}
         for each in new:
+            if each in twins.values():
+                continue
             if each.function:
                 yield from self._method(name, each, "####")
+                if twin := twins.get(each.name):
+                    self._described[twin.owner, twin.name] = f"{name}.{each.name}"
+                    yield f"**Async version:** `{name}.{twin.name}`"
             else:
                 self._described[each.owner, each.name] = path
 
@@ -168,17 +197,25 @@ class Reference:
         yield fenced(api.signature(member.name, member.function))
         yield from self._doc(heading, member.doc)
 
-    def _shared(self, name: str, member: api.Member) -> str:
-        label = f"`{name}.{member.name}`"
-        is_async = member.function and name.startswith("Async")
-        keyword = api.async_keyword(member.function) if is_async else ""
-        usage = f" (use `{keyword}`)" if keyword else ""
-        return f"- {link(label, self._described[member.owner, member.name])}{usage}"
+    def _shared(self, name: str, members: list[api.Member]) -> Iterator[str]:
+        by_usage: dict[str, list[str]] = {}
+        for each in members:
+            is_async = each.function and name.startswith("Async")
+            keyword = api.async_keyword(each.function) if is_async else ""
+            found = link(f"`{name}.{each.name}`", self._described[each.owner, each.name])
+            by_usage.setdefault(keyword and f", with `{keyword}`", []).append(found)
+        for usage, links in by_usage.items():
+            yield wrap(f"As described above{usage}: {', '.join(links)}.")
 
-    def _attribute(self, name: str, member: api.Member) -> str:
-        kind = f" (`{api.public_type(member.annotation)}`)" if member.annotation else ""
-        text = " ".join(self._doc(f"{name}.{member.name}", member.doc))
-        return wrap(f"`{name}.{member.name}`{kind}: {text}", "- ")
+    def _attributes(self, name: str, members: list[api.Member]) -> str:
+        """Describe attributes that have the same documentation."""
+        labels = (
+            f"`{name}.{each.name}`"
+            + (each.annotation and f" (`{api.public_type(each.annotation)}`)")
+            for each in members
+        )
+        text = " ".join(self._doc(f"{name}.{members[0].name}", members[0].doc))
+        return wrap(f"{', '.join(labels)}: {text}", "- ")
 
     def _doc(self, name: str, doc: str) -> Iterator[str]:
         # Dataclasses and named tuples without a docstring get their signature as one.

@@ -23,7 +23,7 @@ SOURCE_STEPS = (
     rights.generate,
     documents.contract,
 )
-REFERENCE_STEPS = (documents.installers, documents.python, documents.sqlite, documents.postgres)
+REFERENCE_STEPS = (documents.installers, documents.python, documents.sql)
 
 
 def run(steps: Iterable[Step], *, check: bool) -> bool:

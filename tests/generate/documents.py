@@ -92,18 +92,14 @@ def python() -> Outputs:
         raise ValueError(f"these names need a docstring: {', '.join(reference.undocumented)}")
 
 
-def sqlite() -> Outputs:
+def sql() -> Outputs:
     with closing(sqlite3.connect(":memory:")) as connection:
         connection.executescript(compose("sqlite", SQL))
         entries = sql_reference.sqlite_entries(connection)
-        yield ROOT / "docs/reference/sql-sqlite.md", sql_reference.page("sqlite", entries)
         yield ROOT / "docs/schema/sqlite.sql", schema_dump.sqlite(connection)
-
-
-def postgres() -> Outputs:
     with server_url() as server, schema_dump.postgres_installation(server) as url:
-        with psycopg.connect(url) as connection:
-            entries = sql_reference.postgres_entries(connection)
+        with psycopg.connect(url) as database:
+            entries += sql_reference.postgres_entries(database)
         dump = schema_dump.postgres(url)
-    yield ROOT / "docs/reference/sql-postgres.md", sql_reference.page("postgres", entries)
+    yield ROOT / "docs/reference/sql.md", sql_reference.page(entries)
     yield ROOT / "docs/schema/postgres.sql", dump

@@ -105,7 +105,7 @@ def main() -> int:
     if system_packages.main(["pgtap"]):
         return 1
     if not system_packages.pgtap_sql():
-        sys.exit("Measuring coverage needs pgTAP; see docs/development.md")
+        sys.exit("Measuring coverage needs pgTAP; see tests/README.md")
     with Server(settings=SETTINGS) as server:
         os.environ.update(server.environment)
         status, statements, ran = measure(server)

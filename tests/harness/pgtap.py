@@ -91,7 +91,7 @@ def main(arguments: list[str]) -> int:
     if not (pgtap_sql() and shutil.which("pg_prove")):
         if shutil.which("apt-get"):
             sys.exit("pgTAP is missing. Run: python3 -m tests.harness.system_packages pgtap")
-        print("SKIPPED: the pgTAP suite needs pgTAP and pg_prove; see docs/development.md")
+        print("SKIPPED: the pgTAP suite needs pgTAP and pg_prove; see tests/README.md")
         return 1 if options.files else 0
     with server_url() as server, database(server) as url:
         return prove(url, files)

@@ -1,5 +1,5 @@
--- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the effect of
--- `alkstore_set_result` and `alkstore_ack`. The queue must record history.
+-- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the
+-- effect of `alkstore_set_result` and `alkstore_ack`. The queue must have history.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 -- - `result`, `error`: the same as in `alkstore_set_result`.

@@ -1,12 +1,13 @@
--- alkstore_batches: Lists the jobs that were given a child, with the counts of their direct children. If the parent's
--- queue records history, the final counts stay for its `keep_s` after the parent is acked or cancelled.
+-- alkstore_batches: Lists the jobs that were given children, and counts their direct children. If the parent's queue has
+-- history, the final counts remain for `keep_s` after the parent is acked or cancelled; see `alkstore_set_history`.
 --
--- - `job_id`, `queue`: the parent.
--- - `state`: `waiting` until the parent is claimed, `started`, `cancelling` (see `alkstore_cancel_batch`) or `dead`. With
---   history, also `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims were released.
+-- - `job_id`, `queue`, `created_at`: the parent, and when it was enqueued.
+-- - `state`: `waiting` until the parent is claimed, and then `started`; `cancelling` during `alkstore_cancel_batch`;
+--   `dead`; or, with history, `done` or `cancelled`. A parent is `waiting` again after a revive, or if all of its claims
+--   were released.
 -- - `total`: the number of children, which is the sum of the next four columns.
--- - `remaining`, `succeeded`, `dead`, `cancelled`: how many are live, were acked, died and were cancelled.
--- - `created_at`, `ended_at`: when the parent was enqueued, and when it was acked or cancelled (NULL until then).
+-- - `remaining`, `succeeded`, `dead`, `cancelled`: the children that are live, or were acked, dead-lettered or cancelled.
+-- - `ended_at`: when the parent was acked or cancelled, or NULL.
 --
 -- Example:
 --   SELECT state, total, remaining, dead FROM alkstore_batches WHERE queue = 'emails' AND job_id = 1;

@@ -1,19 +1,18 @@
--- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. A job that was acked or cancelled
--- has a row only while its queue keeps history. Without a row the job is unknown: it may have ended, been discarded, or
--- never have existed.
+-- alkstore_status: Shows the state, progress and result of a job. Filter it by `job_id`. An unknown job has no row, and
+-- that includes a job that ended without history.
 --
 -- - `job_id`, `queue`: the job.
--- - `state`: `waiting` (pending, or its lease has expired), `running`, `dead`, `succeeded` or `cancelled`.
+-- - `state`: `waiting`, `running` (it has a valid claim), `dead`, `succeeded`, `cancelled`.
 -- - `attempts`: the latest attempt number.
--- - `created_at`, `run_at`: when the job was enqueued and was due. `created_at` can be NULL after an ack or a cancel.
--- - `started_at`, `ended_at`: when the current or final claim was made (NULL while pending), and when the job ended.
--- - `error`: the latest stored error, which can be that of an earlier attempt.
--- - `progress`: the JSON given to `alkstore_set_progress`.
--- - `result`, `result_error`: the values that the acked attempt gave to `alkstore_set_result`.
--- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: the job's row in `alkstore_batches`, or NULL.
+-- - `created_at`, `run_at`: when the job was enqueued and due. `created_at` can be NULL after an ack or cancel.
+-- - `started_at`, `ended_at`: when the current or final attempt was claimed, and when the job ended.
+-- - `error`: the latest stored error, even if a later attempt succeeded.
+-- - `progress`: the value of `alkstore_set_progress`.
+-- - `result`, `result_error`: the values of `alkstore_set_result`, once that attempt has been acked.
+-- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: for a parent, its row of `alkstore_batches`.
 --
--- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all jobs,
--- for example if the tables were almost empty at the last `ANALYZE`.
+-- For several jobs, look up each ID separately or in a correlated subquery. With `job_id IN (...)`, SQLite can read all
+-- jobs, for example if the tables were almost empty at the last `ANALYZE`.
 --
 -- Example:
 --   SELECT state, progress, result, error FROM alkstore_status WHERE job_id = 1;

@@ -1,5 +1,6 @@
 -- alkstore_recover_claims: Ends the claims of a dead worker as `alkstore_end_claims` does, but leaves jobs with a
--- `serial_key` to their leases. Use it for automatic recovery, because a command of the dead worker may still be running.
+-- `serial_key` to their leases. Use it for automatic recovery, because a statement or command of the dead worker may
+-- still be running.
 --
 -- - `queue`, `worker_id`, `job_id`, `attempt`: as in `alkstore_end_claims`.
 -- - `except_ids`: a JSON array with the IDs of further jobs to leave, such as those that held a lock.

@@ -1,6 +1,6 @@
 -- alkstore_revive: Retries the dead job `job_id` of `queue`. The job keeps its ID, is ready immediately and can use all
--- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`.
--- A revived child rejoins its batch, and a revived parent waits for its live children.
+-- of its attempts again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at` and `unique_key`. A
+-- child rejoins its batch, and a parent waits for its live children again.
 --
 -- With `RETURNING`, the statement returns a row if the job was revived, and no row if the queue has no such dead job.
 --

@@ -10,8 +10,8 @@ import pytest
 from psycopg.errors import InsufficientPrivilege, InvalidParameterValue
 
 from alkstore.tasks import App
-from tests.python.documents.guides import granted, read
-from tests.python.helpers.manual import ROOT, blocks
+from tests.python.documents.guides import granted
+from tests.python.helpers.manual import ROOT
 from tests.python.helpers.roles import Roles
 
 pytestmark = pytest.mark.slow
@@ -41,11 +41,6 @@ def post(url, options, claims='{"sub": "user-1"}'):
     with psycopg.connect(url) as connection:
         connection.execute("SELECT set_config('request.jwt.claims', %s, true)", [claims])
         return connection.execute(RPC, [json.dumps({"options": options})]).fetchone()[0]
-
-
-def test_the_guide_shows_the_example():
-    section = read("guides/sql", "sql").partition("\n## Enqueue through PostgREST\n")[2]
-    assert blocks(section, "sql")[0].partition("\n")[2] in SCRIPT
 
 
 def test_reserved_keys_reach_the_task_as_data(urls, pg_url):

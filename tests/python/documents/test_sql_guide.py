@@ -18,12 +18,10 @@ RECIPES = {
     for section in PAGE.split("\n## ")
     if (found := blocks(section, "sql"))
 }
-RECIPES["Prefetch"] = blocks(read("reference/worker-protocol", "sql"), "sql")[-1:]
-# These have their own tests, the first two in test_sweep_all.py and test_postgrest.py.
-del RECIPES["Sweep everything"], RECIPES["Enqueue through PostgREST"]
+# These have their own tests, the first in test_sweep_all.py.
+del RECIPES["Sweep everything"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
 CREATE_BATCH, CANCEL_BATCH = RECIPES.pop("Cancel a nested batch")
-PAUSE, RESUME = RECIPES.pop("Pause a schedule and make up a run")
 
 # The last line of a statement, and the result that it shows. A function's body is indented.
 LAST_LINE = re.compile(r"^\S.*;(?:  -- (.*))?$", re.MULTILINE)
@@ -52,15 +50,6 @@ def claim(store, queue):
 def test_a_recipe_returns_what_is_shown(check, heading):
     for block in RECIPES[heading]:
         check(block)
-
-
-@pytest.mark.parametrize("hours", [0, 2])
-def test_only_the_last_skipped_run_is_made_up(check, store, target, hours):
-    clock = Clock(target)
-    check(PAUSE)
-    clock.advance(hours * 3600 + 60)
-    check(RESUME if hours else RESUME.replace("2|paused", "0|"))
-    assert [job.run_at for job in claim(store, "emails")] == ([after(7200)] if hours else [])
 
 
 # -- Debouncing

@@ -1,4 +1,4 @@
-"""docs/operations/upgrades.md lists every SQL change before 0.8.1, and its remedies work."""
+"""The changelog lists every SQL change before 0.8.1, and the remedies in upgrades.md work."""
 
 import re
 import sqlite3
@@ -18,7 +18,7 @@ from tests.python.helpers.sql_surface import FROZEN, sql_surface
 
 pytestmark = pytest.mark.slow
 
-PAGE = (releases.ROOT / "docs/operations/upgrades.md").read_text()
+PAGE = (releases.ROOT / "CHANGELOG.md").read_text()
 VERSIONS = releases.releases()[: releases.releases().index(FROZEN[0]) + 1]
 PREVIOUS = {new: old for old, new in pairwise(VERSIONS)}
 ROW = r"^\| (.+) (arguments|overload|columns|types) \| (.+) \| (.+) \|$"

@@ -116,9 +116,7 @@ class Cron:
     expression: str
     """The minute, hour, day of the month, month and day of the week, or an alias such as `@daily`.
 
-    With six fields, the first is the second. Days and months can be names, such as `sat-sun` or
-    `january`. Sunday is 0 or 7, and `?` in a day field means `*`. The attribute is the stored
-    spelling, such as `sat-7` or `jan`.
+    The attribute is the stored spelling, such as `sat-7` or `jan`.
     """
     zone: str | ZoneInfo = "UTC"
     """The time zone, or its IANA name such as `Europe/Berlin`. The attribute is the name."""
