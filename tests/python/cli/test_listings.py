@@ -21,9 +21,9 @@ def test_stats(command: Command, store: alkstore.Store, clock: Clock) -> None:
     assert command("stats") == (
         0,
         """\
-QUEUE    READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  LAPSED  EXPIRED  DEAD
-emails       2     20s        2        1        1        12       1        1     1
-reports      -       -        1        -        -         -       -        -     -
+QUEUE    READY  OLDEST  DELAYED  RUNNING  WORKERS  JOBS/MIN  LAPSED  EXPIRED  DEAD  RETRYING
+emails       2     20s        2        1        1        12       1        1     1         1
+reports      -       -        1        -        -         -       -        -     -         -
 """,
         "",
     )
@@ -101,6 +101,7 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "paused": False,
                     "workers": 1,
                     "done_per_minute": 12,
+                    "retrying": 1,
                     **dict.fromkeys(("concurrency", "rate", "per_s")),
                     "held": False,
                     "tenants": 0,
@@ -115,6 +116,7 @@ def test_stats_as_json(command: Command, store: alkstore.Store, clock: Clock) ->
                     "paused": False,
                     "workers": 0,
                     "done_per_minute": 0,
+                    "retrying": 0,
                     **dict.fromkeys(("concurrency", "rate", "per_s")),
                     "held": False,
                     "tenants": 0,

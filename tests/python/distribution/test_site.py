@@ -49,8 +49,8 @@ def test_the_installers_can_be_downloaded(site: Path) -> None:
 @pytest.mark.parametrize(
     ("page", "said"),
     [
-        ("sql-postgres", "enqueue_batch"),
-        ("sql-sqlite", "alkstore_enqueue"),
+        ("sql", "enqueue_batch"),
+        ("sql", "alkstore_enqueue"),
         ("python", "claim_one"),
     ],
 )

@@ -158,4 +158,4 @@ call_command("alkstore_worker", "--burst", verbosity=0)
 
 def test_a_worker_does_not_keep_the_queries_of_earlier_tasks(tmp_path):
     output = subprocess.check_output([sys.executable, "-c", DEBUG_PROJECT], cwd=tmp_path, text=True)
-    assert output.split() == ["1", "1", "1"]
+    assert output.splitlines()[-3:] == ["1", "1", "1"]

@@ -20,7 +20,7 @@ from tests.python.helpers.manual import blocks
 pytestmark = pytest.mark.slow
 
 PAGE = read("reference/worker-protocol", "sql")
-POSTGRES, SQLITE, RECOVERY, _ = blocks(PAGE, "sql")  # test_sql_guide.py runs the last one
+POSTGRES, SQLITE, RECOVERY = blocks(PAGE, "sql")
 POSTGRES_RECOVERY, SQLITE_RECOVERY = RECOVERY.split("\n", 1)
 
 Run = Callable[[str], list[Any]]

@@ -46,9 +46,9 @@ def test_missing_docstrings_are_reported(monkeypatch):
 
 def test_signatures_are_those_that_users_see(reference):
     for text in [
-        "cancel(job_id: int, *, tx: Tx | None = None) -> bool",
-        "claim_one(worker_id: str, *, tx: Tx | None = None) -> JobHandle | None",
-        "lock(name: str, ttl_s: float | timedelta) -> AbstractContextManager[Lock]",
+        "cancel(job_id: int, *, tx: Tx = None) -> bool",
+        "claim_one(worker_id: str, *, tx: Tx = None) -> JobHandle | None",
+        "lock(name: str, ttl_s: Duration) -> AbstractContextManager[Lock]",
         "transaction() -> AbstractContextManager[Transaction]",
         "    serial_key: str | None = None,\n) -> int | None",
         "[`AsyncQueue.enqueue`](#queueenqueue) (use `await`)",

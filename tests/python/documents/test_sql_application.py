@@ -23,7 +23,7 @@ ROOT = DOCS.parent
 EXAMPLE = ROOT / "examples/sql"
 PAGE = read("guides/sql-application", "sql", "sh")
 [INSTALL] = blocks(PAGE, "sh")
-SETUP, ORDER, RESULTS, TRIGGER, SQLITE, CRON, DRAIN, WAIT, APPROVE = blocks(PAGE, "sql")
+SETUP, ORDER, RESULTS, TRIGGER, SQLITE, CRON, DRAIN = blocks(PAGE, "sql")
 
 RUN = "CALL alkstore.run_jobs('q', 'handle', until_idle => true)"
 STATUSES = "SELECT status FROM shop.orders ORDER BY id"
@@ -101,7 +101,7 @@ def worker(worker_url):
 
 
 def test_the_guide_quotes_the_example():
-    for block, name in [(TRIGGER, "shop"), (WAIT, "shop"), (APPROVE, "shop"), (CRON, "cron")]:
+    for block, name in [(TRIGGER, "shop"), (CRON, "cron")]:
         assert " ".join(block.split()) in " ".join((EXAMPLE / f"{name}.sql").read_text().split())
 
 

@@ -62,24 +62,24 @@ def test_every_public_object_is_described(engine: str, installation: Installatio
             assert not omitted, f"the {where} of {entry.name} does not describe {omitted}"
 
 
-def test_every_public_object_has_a_section(engine: str, installation: Installation) -> None:
+def test_every_public_object_has_a_section(installation: Installation) -> None:
     _, entries = installation
-    page = sql_reference.page(engine, entries)
-    assert set(re.findall(r"^#### (\w+)$", page, re.M)) == {entry.name for entry in entries}
+    page = sql_reference.page(entries)
+    assert set(re.findall(r"^#### (\w+)$", page, re.M)) == {entry.key for entry in entries}
 
 
 def test_every_call_is_in_the_core_or_one_of_five_layers(
     engine: str, installation: Installation
 ) -> None:
     _, entries = installation
-    calls = {entry.name for entry in entries if entry.signature.startswith(("alkstore.", "INSERT"))}
+    calls = {entry.key for entry in entries if entry.signature.startswith(("alkstore.", "INSERT"))}
     layers = [
         [name for name in re.findall(r"^#### (\w+)$", section, re.M) if name in calls]
-        for section in sql_reference.page(engine, entries).split("\n## ")
+        for section in sql_reference.page(entries).split("\n## ")
         if "\n#### " in section
     ]
     assert len(layers) == 6
-    assert [name.removeprefix("alkstore_") for name in layers[0]] == CORE
+    assert layers[0] == CORE
     assert sorted(name for layer in layers for name in layer) == sorted(calls)
     if engine == "postgres":
         contract = (ROOT / "docs/contract.md").read_text(encoding="utf-8")
@@ -89,7 +89,8 @@ def test_every_call_is_in_the_core_or_one_of_five_layers(
 
 def test_the_opening_loop_acknowledges_a_job(engine: str, installation: Installation) -> None:
     connection, entries = installation
-    enqueue, claim, ack, _ = blocks(sql_reference.page(engine, entries), "sql")[0].split(";")
+    loops = blocks(sql_reference.page(entries), "sql")[0].split("-- SQLite")
+    enqueue, claim, ack, _ = loops[engine == "sqlite"].split(";")
     assert connection.execute(enqueue).fetchall() == [(1,)]
     assert len(connection.execute(claim).fetchall()) == 1
     assert connection.execute(ack).fetchall() == [(1,)]
@@ -110,7 +111,7 @@ def test_every_example_runs(installation: Installation) -> None:
 
 
 def test_the_examples_of_the_procedures_run_in_psql(pg_url: str) -> None:
-    page = (DOCS / "reference/sql-postgres.md").read_text()
+    page = (DOCS / "reference/sql.md").read_text()
     run, sweep = re.findall(r"Example:\n\n```sql\n([^`]*CALL [^`]*)```", page)
     script = f"SELECT alkstore.enqueue('emails', '1'); {run} {sweep} TABLE alkstore.jobs;"
     psql = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", pg_url]
@@ -119,4 +120,4 @@ def test_the_examples_of_the_procedures_run_in_psql(pg_url: str) -> None:
 
 def test_an_object_without_a_topic_is_reported() -> None:
     with pytest.raises(ValueError, match="add new_call to tests/generate/catalog"):
-        sql_reference.page("sqlite", [Entry("alkstore_new_call", [], "", "Does something.")])
+        sql_reference.page([Entry("alkstore_new_call", [], "", "Does something.")])

@@ -159,7 +159,8 @@ def test_attempts_are_logged_and_the_traceback_is_stored(app, caplog):
         (
             "WARNING",
             "task flaky (job 1, attempt 1) failed with ValueError after T in queue 'default', "
-            "retry at T: ValueError: no route",
+            "retry at T: ValueError: no route "
+            "(job 1 in queue 'default', attempt 1: the handler raised an exception)",
         ),
         ("DEBUG", "task flaky (job 1, attempt 2) started"),
         ("INFO", "task flaky (job 1, attempt 2) succeeded in T"),

@@ -139,7 +139,7 @@ VALUES ('q', '3', 'a'), ('q', '0', 'a'), ('q', '5', 'b'), ('q', '7', NULL) RETUR
 --> 5
 --> 7
 SELECT job_id, payload FROM alkstore_jobs WHERE state = 'pending' ORDER BY job_id;
---> 3|20
+--> 3|3
 --> 4|{"queue":"q","job_id":1,"last_error":"expired","died_at":1000000002}
 --> 5|5
 --> 6|{"queue":"q","job_id":2,"last_error":"expired","died_at":1000000002}
@@ -158,7 +158,7 @@ VALUES ('q', '3', 'a'), ('q', '0', 'a'), ('q', '5', 'b'), ('q', '7', NULL) RETUR
 --> 5
 --> 7
 SELECT job_id, payload FROM alkstore_jobs WHERE state = 'pending' ORDER BY job_id;
---> 3|20
+--> 3|3
 --> 4|{"queue":"q","job_id":1,"last_error":"expired","died_at":1000000002}
 --> 5|5
 --> 6|{"queue":"q","job_id":2,"last_error":"expired","died_at":1000000002}
