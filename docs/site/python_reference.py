@@ -81,7 +81,6 @@ class Reference:
     def __init__(self) -> None:
         self.undocumented: list[str] = []
         self._described: dict[tuple[type, str], str] = {}  # the heading of each member
-        self._contents: list[str] = []
         self._paths: dict[int, str] = {}  # of each object that has been described, by id()
         body = [block for topic in TOPICS for block in self._topic(topic)]
         blocks = [
@@ -91,7 +90,7 @@ class Reference:
             "In signatures, `Duration` is `float | timedelta`, and an argument whose default is\n"
             "None also accepts None.",
             "## Contents",
-            "\n".join(self._contents),
+            "\n".join(f"- {link(topic, topic)}" for topic in TOPICS),
             *body,
             *_aliases(),
         ]
@@ -99,7 +98,6 @@ class Reference:
 
     def _topic(self, topic: str) -> Iterator[str]:
         yield f"## {topic}"
-        self._contents.append(f"- {link(topic, topic)}")
         repeated = []
         for entry in TOPICS[topic].split():
             submodule, _, name = entry.rpartition(":")
@@ -119,8 +117,6 @@ class Reference:
     def _store_methods(self, module: str) -> Iterator[str]:
         store = import_module("alkstore").Store
         members = [each for each in api.members(store) if each.owner.__module__ == module]
-        links = (link(f"`Store.{each.name}`", f"Store.{each.name}") for each in members)
-        self._contents.append(wrap(", ".join(links), "    - "))
         for each in members:
             yield from self._method("Store", each, "###")
 
@@ -152,11 +148,6 @@ class Reference:
             for each in members:
                 if each.doc and each.name in of_task.keys() - OWN_DJANGO_METHODS:
                     self._described[each.owner, each.name] = of_task[each.name]
-        new = (each for each in members if each.function and self._is_new(each))
-        methods = [each.name for each in new if not ASYNC_VERSION.fullmatch(each.doc)]
-        listed = ", ".join(link(f"`{method}`", _heading(name, method)) for method in methods)
-        title = link(f"`{path.removeprefix('alkstore.')}`", path)
-        self._contents.append(wrap(f"{title}: {listed}" if listed else title, "    - "))
         yield from self._members(name, path, doc, members)
 
     def _is_new(self, member: api.Member) -> bool:

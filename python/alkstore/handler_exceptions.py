@@ -25,8 +25,7 @@ class Retry(Exception):
 
     Args:
         error: The text to store as the job's error.
-        delay_s: The time until the next attempt, as a number of seconds or a `timedelta`. It is
-            rounded up to whole seconds. None uses the job's exponential backoff.
+        delay_s: The time until the next attempt. None uses the job's exponential backoff.
 
     Raises:
         InvalidOption: `delay_s` is not a duration from 0 to 2147483647 seconds. The message
@@ -50,11 +49,7 @@ class Snooze(Exception):
     error is stored. A job can be snoozed any number of times; `expires_s` puts a bound on that.
 
     Args:
-        delay_s: The time until the job can be claimed again, as a number of seconds or a
-            `timedelta`. It is rounded up to whole seconds. With 0, the job is ready immediately.
-
-    Raises:
-        InvalidOption: `delay_s` is not a duration from 0 to 2147483647 seconds.
+        delay_s: The time until the job can be claimed again. With 0, it is ready immediately.
     """
 
     def __init__(self, delay_s: Duration) -> None:

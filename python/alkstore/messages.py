@@ -30,11 +30,7 @@ class MessageCalls(BaseStore[Tx]):
         arrive.
 
         Args:
-            channel: The channel's name.
             payload: Any value that `json` can encode, or `RawJson`, of at most 7999 bytes as JSON.
-
-        Raises:
-            InvalidPayload: The payload is not valid JSON or is too large.
         """
         channel = public_name("channel", channel)
         text = payload_text(payload)
@@ -61,12 +57,10 @@ class MessageCalls(BaseStore[Tx]):
         is down are lost.
 
         Args:
-            channel: The channel's name.
             stop: A token that ends the iteration. With None, the iteration never ends by itself.
 
         Raises:
             Unavailable: The connection goes through a pooler in transaction mode.
-            TypeError: `stop` is not a `StopToken`.
         """
         listen = partial(_listen, self, public_name("channel", channel))
         return self._iterate(UntilStopped(listen, token_or_default(stop)))

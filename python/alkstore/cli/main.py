@@ -37,11 +37,7 @@ exit status:
 
 
 def main(arguments: Sequence[str] | None = None) -> int:
-    """Run a command and return the exit status.
-
-    The status is 0 for success, 1 for a failure, 2 for a usage error, 3 if the job or schedule
-    does not exist, and 130 after Ctrl-C. `wait` also returns 4, 5 and 124.
-    """
+    """Run a command and return the exit status."""
     _replace_closed_streams()
     escape_unencodable()
     arguments = sys.argv[1:] if arguments is None else arguments

@@ -41,9 +41,7 @@ def app(
     The application has no authentication, so mount it behind your own. It has CSRF and
     clickjacking protection.
 
-    By default the dashboard uses read-only connections. With `write=True` it has buttons to retry,
-    discard and cancel jobs and batches, to run delayed jobs now, to sweep, pause and resume queues,
-    to limit tenants, to end a dead worker's claims, and to run, pause and resume schedules.
+    By default the dashboard uses read-only connections. `write=True` enables its actions.
 
     `payloads=False` hides progress, results and payloads, including task names and arguments, and
     refuses to search them. `links` maps labels to URLs that every page shows in its header,

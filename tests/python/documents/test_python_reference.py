@@ -50,11 +50,11 @@ def test_signatures_are_those_that_users_see(reference):
         "claim_one(worker_id: str, *, tx: Tx = None) -> JobHandle | None",
         "lock(name: str, ttl_s: Duration) -> AbstractContextManager[Lock]",
         "transaction() -> AbstractContextManager[Transaction]",
-        "    serial_key: str | None = None,\n) -> int | None",
-        "[`AsyncQueue.enqueue`](#queueenqueue) (use `await`)",
-        "[`AsyncQueue.consume`](#queueconsume) (use `async for`)",
-        "[`AsyncStore.lock`](#storelock) (use `async with`)",
-        "[`AsyncStore.queue`](#storequeue)\n",
+        "    serial_key: str = None,\n) -> int | None",
+        "with `await`: [`AsyncQueue.enqueue`](#queueenqueue)",
+        "with `async for`: [`AsyncQueue.consume`](#queueconsume)",
+        "with `async with`: [`AsyncStore.lock`](#storelock)",
+        "As described above: [`AsyncStore.queue`](#storequeue)",
     ]:
         assert text in reference.text
     internal = (

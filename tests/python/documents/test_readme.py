@@ -103,7 +103,9 @@ def test_the_readme_links_to_every_page() -> None:
     assert set(DOCUMENTS) - linked - contract == {ROOT / "README.md"}
 
 
-@pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)
+@pytest.mark.parametrize(
+    "document", [*DOCUMENTS, *sorted(ROOT.glob("[!.]*/README.md"))], ids=lambda path: path.name
+)
 def test_links_and_anchors_resolve(document: Path) -> None:
     text = BLOCK.sub("", document.read_text())
     for link in re.findall(r"\]\((?!https:)([^)]+)\)", text):

@@ -112,7 +112,7 @@ def test_every_example_runs(installation: Installation) -> None:
 
 def test_the_examples_of_the_procedures_run_in_psql(pg_url: str) -> None:
     page = (DOCS / "reference/sql.md").read_text()
-    run, sweep = re.findall(r"Example:\n\n```sql\n([^`]*CALL [^`]*)```", page)
+    run, sweep = re.findall(r"\.\n\n```sql\n([^`]*CALL [^`]*)```", page)
     script = f"SELECT alkstore.enqueue('emails', '1'); {run} {sweep} TABLE alkstore.jobs;"
     psql = ["psql", "-XqAt", "-v", "ON_ERROR_STOP=1", pg_url]
     assert subprocess.check_output(psql, input=script, text=True) == "1\n"

@@ -42,7 +42,6 @@ class Daily:
 
     Raises:
         InvalidSpec: The time or the time zone is invalid.
-        InvalidOption: `catch_up` is invalid.
     """
 
     at: str
@@ -87,9 +86,7 @@ class Daily:
 class Cron:
     """A schedule that runs a task by a cron expression: `Cron("30 7 * * 1-5", "Europe/Berlin")`.
 
-    Daylight saving time is handled as in Debian's cron. A time of day that is repeated runs once,
-    and one that is skipped runs when the gap ends. An expression whose minute or hour starts with
-    `*` follows the clock instead, so that it keeps its pace.
+    Daylight saving time is handled as in Debian's cron; see the guide to periodic jobs.
 
     Names can be spelled out (`monday`), a range can end on Sunday (`sat-sun`), `?` in a day field
     means `*`, and a space can follow a comma. Aliases such as `@monthly` are accepted, and so are
@@ -110,7 +107,6 @@ class Cron:
 
     Raises:
         InvalidSpec: The expression or the time zone is invalid, or the expression never occurs.
-        InvalidOption: `catch_up` is invalid.
     """
 
     expression: str
