@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import re
 from pathlib import Path
 from urllib.parse import unquote
@@ -57,3 +58,10 @@ def test_the_installers_can_be_downloaded(site: Path) -> None:
 def test_the_site_includes_the_reference_pages(site: Path, page: str, said: str) -> None:
     text = re.sub(r"<[^>]+>", "", (site / "docs/reference" / f"{page}.html").read_text())
     assert said in text
+
+
+def test_the_search_leaves_out_the_pages_for_implementers(site: Path) -> None:
+    items = json.loads((site / "search.json").read_text())["items"]
+    pages = {item["location"].partition("#")[0] for item in items}
+    assert {"docs/reference/sql.html", "docs/guides/tasks.html"} <= pages
+    assert [page for page in pages if page.startswith(("docs/contract", "docs/development"))] == []
