@@ -7566,7 +7566,8 @@ FROM (
 
 -- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
 --
--- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail.
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. The claims are read
+-- only if some check-in is overdue.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
 SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
@@ -7580,7 +7581,8 @@ SELECT
     || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
 FROM (
   SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now GROUP BY 1)
 JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
 WHERE since < now - 45
 UNION ALL
@@ -7657,7 +7659,8 @@ WHERE position <= 20;
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.
 --
--- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow.
+-- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow. Its first two
+--   conditions are redundant, but pass over healthy jobs in fewer steps.
 -- - `tasks` sums them up. Messages often contain IDs, so the usual error is chosen by its first word.
 -- - `task_reports` has the latest periods of each task that cover ten attempts, so that earlier successes do not hide a bad deploy.
 --
@@ -7675,7 +7678,8 @@ WITH sample AS MATERIALIZED (
     SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
     FROM (
       SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
-      FROM __alkstore_job_2 WHERE failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
+      FROM __alkstore_job_2
+      WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
 ),
 tasks AS (

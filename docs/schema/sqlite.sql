@@ -5002,7 +5002,8 @@ SELECT
     || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
 FROM (
   SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now GROUP BY 1)
 JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
 WHERE since < now - 45
 UNION ALL
@@ -5085,7 +5086,8 @@ WITH sample AS MATERIALIZED (
     SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
     FROM (
       SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
-      FROM __alkstore_job_2 WHERE failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
+      FROM __alkstore_job_2
+      WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
 ),
 tasks AS (

@@ -1,6 +1,7 @@
 -- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
 --
--- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail.
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. The claims are read
+-- only if some check-in is overdue.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
 SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
@@ -14,7 +15,8 @@ SELECT
     || 'INSERT INTO alkstore_end_claims(queue, worker_id) SELECT DISTINCT queue, worker_id' || jobs
 FROM (
   SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now GROUP BY 1)
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now GROUP BY 1)
 JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
 WHERE since < now - 45
 UNION ALL

@@ -3,7 +3,8 @@
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.
 --
--- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow.
+-- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow. Its first two
+--   conditions are redundant, but pass over healthy jobs in fewer steps.
 -- - `tasks` sums them up. Messages often contain IDs, so the usual error is chosen by its first word.
 -- - `task_reports` has the latest periods of each task that cover ten attempts, so that earlier successes do not hide a bad deploy.
 --
@@ -21,7 +22,8 @@ WITH sample AS MATERIALIZED (
     SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
     FROM (
       SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
-      FROM __alkstore_job_2 WHERE failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
+      FROM __alkstore_job_2
+      WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
 ),
 tasks AS (
