@@ -26,5 +26,6 @@ def test_the_overview_names_the_slower_tasks_of_every_shard(pg_url, monkeypatch)
 def test_the_overview_opens_if_a_shard_is_too_slow_to_compare_tasks(pg_url, monkeypatch):
     monkeypatch.setattr(task_stats, "_TIMEOUT_S", 0.5)
     with psycopg.connect(shards_of(pg_url)[1]) as connection:
-        connection.execute("LOCK alkstore._task_activity")
+        # This locks only the view. LOCK would include its table, which doctor also reads.
+        connection.execute("ALTER VIEW alkstore.task_stats SET (security_barrier)")
         assert "The check for slower tasks timed out." in seen(pg_url, "/").text
