@@ -81,6 +81,10 @@ def missing_packages(dependency: str) -> list[str]:
             return []  # tests.harness.wine skips its tests
         case "wine":
             packages = [] if shutil.which("wine") else ["wine", "wine64"]
+            # Debian packages the preloader separately. Without it, a process fails to start
+            # whenever its randomly placed heap covers an address that Windows programs need.
+            if (packages or is_installed("wine64")) and not is_installed("wine64-preloader"):
+                packages.append("wine64-preloader")
             return packages if shutil.which("ld") else [*packages, "binutils"]
         case "clients":
             # Look for the programs, because npm and the JDK are often installed without apt.
