@@ -267,6 +267,24 @@ def test_limited_queues_fill_a_round_and_follow_a_raised_limit(local):
         assert min(jobs.values()) >= 0.75 * max(jobs.values())
 
 
+@pytest.mark.parametrize(("bound", "share"), [(32, 0.5), (8, 0.5), (1, 0.01)])
+def test_a_queue_whose_claims_reach_a_bound_keeps_its_share_unless_it_is_searching(
+    local, bound, share
+):
+    state, jobs = Simulation(local, ["a", "b"]).state, Counter()
+
+    def run_round(work):
+        sizes = {q: min(n, bound) if q == "a" else n for q, (n, _) in work.wanted.items()}
+        jobs.update(sizes)
+        rows = [{QUEUE: q, PAYLOAD: "1", LIMITED: False} for q in Counter(sizes).elements()]
+        return rows, {q: "more" for q, (n, _) in work.wanted.items() if n > sizes[q]}, {}
+
+    for _ in range(1000):
+        shares = divide(101, 1, state.due(), 100_000)
+        state.request(SimpleNamespace(run_round=run_round), shares, Round({}))
+    assert jobs["a"] / jobs.total() == pytest.approx(share, abs=0.02)
+
+
 def test_a_round_makes_no_call_for_each_queue_that_waits_for_its_turn(local):
     def calls(queues):
         simulation, events = Simulation(local, [f"q{n}" for n in range(queues)]), Counter()
