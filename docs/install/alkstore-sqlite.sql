@@ -1,4 +1,4 @@
--- alkstore 0.24.0 for SQLite (3.38 or later), in one file.
+-- alkstore 0.24.1 for SQLite (3.38 or later), in one file.
 -- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
 --
 -- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
@@ -93,7 +93,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.24.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.24.1' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 
@@ -4083,7 +4083,8 @@ BEGIN
       FROM due WHERE name < NEW.bound AND step < 1000)
     SELECT * FROM due)
   WHERE name < NEW.bound AND (step IN (0, 50, 1000) OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now));
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now))
+  ORDER BY step;
 
   INSERT INTO __alkstore_find_turns
   SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound, NEW.now, value
@@ -4129,7 +4130,7 @@ BEGIN
       WHERE found + (state = 1) < most AND step - found - (state = 1) < 200 AND laps + (next < origin) < 2 AND NOT has_searched)
     SELECT NEW.shared, wanted, most, json_group_array(name) FILTER (WHERE state = 1), min(state) < 0,
       max(name) FILTER (WHERE step - found - (state = 1) = 200), iif(has_searched OR sum(state < 1) > 201, coalesce(recent, '[]'), NULL)
-    FROM ring, start);
+    FROM (SELECT * FROM ring, start ORDER BY step));
 END;
 
 -- `last` is where the call has given up on the ring. `recent` is set if the queues that the search has found get turns too.
@@ -8174,7 +8175,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 -- Example:
 --   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.24.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.24.1';
 
 -- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
 -- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the

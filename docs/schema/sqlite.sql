@@ -2491,7 +2491,8 @@ BEGIN
       FROM due WHERE name < NEW.bound AND step < 1000)
     SELECT * FROM due)
   WHERE name < NEW.bound AND (step IN (0, 50, 1000) OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now));
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now))
+  ORDER BY step;
 
   INSERT INTO __alkstore_find_turns
   SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound, NEW.now, value
@@ -2535,7 +2536,7 @@ BEGIN
       WHERE found + (state = 1) < most AND step - found - (state = 1) < 200 AND laps + (next < origin) < 2 AND NOT has_searched)
     SELECT NEW.shared, wanted, most, json_group_array(name) FILTER (WHERE state = 1), min(state) < 0,
       max(name) FILTER (WHERE step - found - (state = 1) = 200), iif(has_searched OR sum(state < 1) > 201, coalesce(recent, '[]'), NULL)
-    FROM ring, start);
+    FROM (SELECT * FROM ring, start ORDER BY step));
 END;
 
 CREATE VIEW __alkstore_claim_shares(queue, worker_id, capacity, idle, keys_may_wait, shared, wanted, most, names, is_held, last, recent) AS
@@ -5349,4 +5350,4 @@ BEGIN
   SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_unsubscribe');
 END;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.24.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.24.1';
