@@ -92,8 +92,10 @@ def main() -> None:
                 time.sleep(0.2)
         time.sleep(SETTLE_S)
         before = server.log()
+        position = server.psql("SELECT pg_current_wal_insert_lsn()")
         time.sleep(30)  # a multiple of every interval but that of sweeps, which is a minute
         log = server.log()[len(before) :]
+        wal_bytes = int(server.psql(f"SELECT pg_current_wal_insert_lsn() - '{position}'"))
     rows = []
     for name, (title, _, _) in CASES.items():
         counts = statements(2 * log, name)
@@ -102,3 +104,5 @@ def main() -> None:
         report.progress(f"{name}: {counts.most_common()}")
         rows.append([title, counts.total(), pings])
     print(report.table(["Idle worker", "Statements a minute", "Empty pings"], rows))
+    hourly_mb = report.short(120 * wal_bytes / len(CASES) / 1e6)
+    print(f"\nMean WAL of a worker, without checkpoints: {hourly_mb} MB an hour")
