@@ -9924,7 +9924,7 @@ Example:
 CREATE FUNCTION alkstore.version() RETURNS text
     LANGUAGE sql IMMUTABLE SECURITY DEFINER
     SET search_path TO 'pg_catalog', 'pg_temp'
-    AS $$ SELECT '0.24.1' $$;
+    AS $$ SELECT '0.25.0' $$;
 
 COMMENT ON FUNCTION alkstore.version() IS 'Returns the version of the installed alkstore schema, as text.
 
@@ -10372,7 +10372,7 @@ CREATE VIEW alkstore._doctor_objects AS
            FROM found) e
   GROUP BY kind;
 
-COMMENT ON VIEW alkstore._doctor_objects IS '0.24.1';
+COMMENT ON VIEW alkstore._doctor_objects IS '0.25.0';
 
 CREATE TABLE alkstore._lock (
     name text NOT NULL COLLATE pg_catalog."C",

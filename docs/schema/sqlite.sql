@@ -5350,4 +5350,4 @@ BEGIN
   SELECT RAISE(ABORT, 'cannot modify alkstore_consumers because it is a view: use alkstore_unsubscribe');
 END;
 
-CREATE VIEW alkstore_version(version) AS SELECT '0.24.1';
+CREATE VIEW alkstore_version(version) AS SELECT '0.25.0';
