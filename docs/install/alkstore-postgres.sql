@@ -28,6 +28,7 @@ DECLARE
   give_up_at timestamptz := clock_timestamp() + interval '60 s';
   holder text;
   of_extension boolean;
+  of_router boolean;
   expected json;
   missing json;
   lost json;
@@ -36,7 +37,8 @@ DECLARE
 BEGIN
   PERFORM set_config('alkstore.installed', 'false', true), set_config('alkstore.upgrade_from', '', true);
   LOOP
-    SELECT f.version, f.stranger, f.expected, f.missing, f.lost INTO version, stranger, expected, missing, lost FROM (
+    SELECT f.version, f.stranger, f.expected, f.missing, f.lost, f.is_router
+    INTO version, stranger, expected, missing, lost, of_router FROM (
       -- The column "stranger" is an owner that makes the installation unsafe to use: one that differs from the schema's owner, or
       -- that is not the current role, a role granted to it, the database's owner or a superuser.
       --
@@ -165,9 +167,11 @@ BEGIN
              WHERE p.pronamespace = n.oid AND p.proname = 'version' AND p.pronargs = 0),
             (SELECT pg_catalog.substring(pg_catalog.obj_description(c.oid, 'pg_class'), '^[0-9.]+$') FROM pg_catalog.pg_class c
              WHERE c.relnamespace = n.oid AND c.relname = '_doctor_objects')), '') AS version,
-          -- A router (front.sql) has no tables. Its doctor view checks the shards.
+          -- A router (front.sql) has no tables. Its doctor view checks the shards. The function distinguishes it
+          -- from an application's schema whose name happens to end in _front.
           EXISTS (
-            SELECT FROM pg_catalog.pg_namespace r WHERE r.nspname = n.nspname::text || '_front' AND r.nspowner = n.nspowner) AS is_router
+            SELECT FROM pg_catalog.pg_namespace r JOIN pg_catalog.pg_proc p ON p.pronamespace = r.oid
+            WHERE r.nspname = n.nspname::text || '_front' AND r.nspowner = n.nspowner AND p.proname = 'last_id') AS is_router
         OFFSET 0) v
     ) f;
     is_complete := string_to_array(version, '.')::int[] > string_to_array(new_version, '.')::int[]
@@ -208,6 +212,10 @@ BEGIN
     PERFORM set_config('alkstore.installed', 'true', true);
     RAISE NOTICE 'alkstore % is already installed%', version,
       CASE WHEN version <> new_version THEN format(' and was not downgraded to %s', new_version) ELSE '' END;
+  ELSIF of_router THEN
+    -- An upgrade would replace the functions that reach the shards with ones that use new, empty tables.
+    RAISE EXCEPTION 'alkstore % in this database is a router: upgrade each shard, and then run front.sql again', version
+      USING ERRCODE = 'object_not_in_prerequisite_state';
   ELSIF lost IS NOT NULL AND lower(coalesce(current_setting('alkstore.accept_data_loss', true), '')) NOT IN ('on', 'true') THEN
     RAISE EXCEPTION 'alkstore tables are missing from schema %: %. Their rows are lost unless you restore them from a backup', '@alkstore@',
       (SELECT string_agg(format('%s (%s)', l ->> 0, l ->> 1), ', ') FROM json_array_elements(lost) l)
