@@ -2,12 +2,13 @@
 
 # ruff: noqa: PT009, PT027
 
+import multiprocessing
 import pickle
 from contextvars import copy_context
 from importlib import import_module
 
 from asgiref.sync import async_to_sync
-from django.db import transaction
+from django.db import connection, transaction
 from django.test import TransactionTestCase, override_settings
 
 from alkstore import InvalidOption
@@ -67,6 +68,17 @@ def cancelling():
     seen["cancelled"] = note.cancel(note.enqueue(0).id)
 
 
+def tenant_of_new_job():
+    return note.enqueue(0).task.tenant
+
+
+@task
+def forking():
+    connection.close()  # a forked process needs its own
+    seen["pool"] = multiprocessing.get_context("fork").Pool(1)
+    seen["forked"] = seen["pool"].apply(tenant_of_new_job)
+
+
 def plain_function(): ...
 
 
@@ -101,6 +113,12 @@ class Inheritance(TransactionTestCase):
         with transaction.atomic():
             outer.using(tenant="acme").enqueue()
         self.assertEqual(seen, EXPECTED)
+
+    def test_a_forked_pool_inherits_until_the_attempt_ends(self):
+        forking.using(tenant="acme").enqueue()
+        run_tasks()
+        with seen["pool"] as pool:
+            self.assertEqual((seen["forked"], pool.apply(tenant_of_new_job)), ("acme", None))
 
     def test_an_attempt_passes_on_its_tenant_until_it_ends(self):
         def finished(task_result, **_):
