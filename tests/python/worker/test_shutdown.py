@@ -5,12 +5,14 @@ from __future__ import annotations
 import signal
 import threading
 import time
+from multiprocessing.connection import Listener
 
 import pytest
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store, StoreClosed, Worker
 from alkstore.worker import dispatcher
+from tests.python.helpers.heartbeat_handlers import async_heartbeat_on_request, heartbeat_on_request
 from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
@@ -67,8 +69,10 @@ def test_a_shutdown_shortens_the_leases_of_jobs_without_a_serial_key_or_lock(
     keyed, locking = queue.enqueue("keyed", serial_key="k"), queue.enqueue("locks")
     plain, brief = queue.enqueue("plain"), store.queue("q", visibility_timeout_s=100).enqueue(0)
     may_unlock, may_lock = threading.Event(), threading.Event()
+    handles: dict[int, JobHandle] = {}
 
     def handle(job: JobHandle) -> None:
+        handles[job.id] = job
         if job.id == locking:
             with store.lock("first", ttl_s=600):
                 gate.begun.append(0)
@@ -87,8 +91,36 @@ def test_a_shutdown_shortens_the_leases_of_jobs_without_a_serial_key_or_lock(
         until(lambda: lease_s(queue, locking) <= 211)
         may_lock.set()
         until(lambda: lease_s(queue, locking) > 2000)
+        assert handles[keyed].heartbeat()
+        assert lease_s(queue, keyed) > 2000
         gate.open()
     assert is_gone(queue, keyed, locking, plain, brief)
+
+
+@on_sqlite
+@pytest.mark.parametrize("processes", [None, 1])
+@pytest.mark.parametrize("handler", [heartbeat_on_request, async_heartbeat_on_request])
+def test_a_handlers_own_heartbeats_keep_a_lease_short(store: Store, handler, processes) -> None:
+    queue = store.queue("q", visibility_timeout_s=3000)
+
+    def lease_after_heartbeat(extend_s: int | None) -> float:
+        requests.send(extend_s)
+        assert requests.recv() is True
+        return lease_s(queue, job_id)
+
+    with Listener(("127.0.0.1", 0)) as listener:
+        job_id = queue.enqueue(listener.address)
+        with (
+            running(store, {"q": handler}, processes=processes, drain_s=1000) as worker,
+            listener.accept() as requests,
+        ):
+            assert lease_after_heartbeat(None) > 2000
+            worker.stop.set()
+            until(lambda: lease_s(queue, job_id) <= 1011)
+            assert lease_after_heartbeat(400) <= 401
+            assert 500 < lease_after_heartbeat(None) <= 1011
+            assert 500 < lease_after_heartbeat(5000) <= 1011
+    assert is_gone(queue, job_id)
 
 
 @pytest.mark.slow
