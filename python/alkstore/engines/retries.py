@@ -9,6 +9,7 @@ from collections.abc import Callable
 
 from ..errors import AlkstoreError, Busy, Unavailable, is_missing_privilege, with_notes
 from ..stop import StopToken
+from .sqlite.errors import is_file_error
 
 log = logging.getLogger("alkstore")
 
@@ -45,15 +46,24 @@ def retry(
     stop: StopToken,
     backoff: Backoff | None = None,
     errors: tuple[type[Exception], ...] = (Busy, Unavailable),
+    *,
+    burst: bool = False,
 ) -> bool:
-    """Call `work` until it returns, and log its transient `errors`. Return False if stopped."""
+    """Call `work` until it returns, and log its transient `errors`. Return False if stopped.
+
+    A `burst` worker does not wait for a SQLite file to be repaired.
+    """
     backoff = backoff or Backoff()
     while not stop.is_set():
         try:
             work()
             return True
         except errors as error:
-            if is_missing_privilege(error) or is_permanent(error):
+            if (
+                is_missing_privilege(error)
+                or is_permanent(error)
+                or (burst and is_file_error(error))
+            ):
                 raise
             pause_s = backoff.next_s()
             log_throttled("%s: %s; trying again in %.1f s", label, error, pause_s)

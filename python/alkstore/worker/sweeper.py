@@ -10,6 +10,7 @@ from collections.abc import Iterator
 from ..calls import batches
 from ..engines.interface import Session
 from ..engines.retries import Backoff
+from ..engines.sqlite.errors import is_file_error
 from ..errors import Busy, StoreClosed, Unavailable
 from .state import Settings, Shutdown
 
@@ -56,6 +57,8 @@ class Sweeper:
                 if error := self._run_batch(session, retries=True):
                     if (failures := failures + 1) == _MAX_FAILURES:
                         self._unfinished.clear()
+                        if is_file_error(error):
+                            shutdown.fail(error)
                         return not isinstance(error, Unavailable)
                     shutdown.stop.wait(backoff.next_s())
             self._unfinished.clear()

@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import os
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -29,7 +30,7 @@ def errors_by_code(tx: object = None) -> Iterator[None]:
         raise
 
 
-def raise_by_code(raised: Exception, tx: object = None) -> None:
+def raise_by_code(raised: Exception, tx: object = None, path: str = "") -> None:
     """Raise the alkstore exception that corresponds to an error. Return if there is none."""
     if isinstance(raised, AlkstoreError):
         return
@@ -45,7 +46,34 @@ def raise_by_code(raised: Exception, tx: object = None) -> None:
     if is_busy(error):
         raise Busy(str(error)) from error
     if primary_code(error) in _FILE_UNUSABLE:
-        raise Unavailable(f"the SQLite file cannot be used: {error}") from error
+        path = str(getattr(tx, "settings_dict", {}).get("NAME", path))  # a Django connection's file
+        raise Unavailable(f"the SQLite file cannot be used: {explained(error, path)}") from error
+
+
+def explained(error: sqlite3.Error, path: str) -> str:
+    """Return an error's message, with the WAL files of `path` if their permissions caused it."""
+    is_refusal = primary_code(error) in (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN)
+    if not (is_refusal and _is_writable(path)):
+        return str(error)
+    path = os.path.realpath(path)  # SQLite puts the files beside the target of a symbolic link
+    files = (f"{path}-wal", f"{path}-shm")
+    if denied := [file for file in files if not _is_writable(file) and os.path.exists(file)]:
+        return (
+            f"{error}; this user cannot write to {' and '.join(denied)}, which another user may "
+            f"have created: apply the owner and permissions of {path} with chown and chmod"
+        )
+    return str(error)
+
+
+def _is_writable(path: str) -> bool:
+    # Opening and closing the file would release this process's SQLite locks on it.
+    return os.access(path, os.W_OK, effective_ids=os.access in os.supports_effective_ids)
+
+
+def is_file_error(error: Exception) -> bool:
+    """True for the Unavailable of a file that is read-only, inaccessible, full or damaged."""
+    cause = error.__cause__
+    return isinstance(cause, sqlite3.Error) and primary_code(cause) in _FILE_UNUSABLE
 
 
 def is_busy(error: Exception) -> bool:
