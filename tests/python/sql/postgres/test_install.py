@@ -16,7 +16,7 @@ from psycopg.errors import FeatureNotSupported, InsufficientPrivilege
 from psycopg.errors import ObjectNotInPrerequisiteState as NotInPrerequisiteState
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore.engines.installers import SCHEMA_VERSION, installer, migration_statements
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot, without_schema
 from tests.python.helpers.postgres_install import (
@@ -323,15 +323,30 @@ def test_a_database_that_is_not_in_utf_8_is_refused(databases: Databases, encodi
     options = f"ENCODING '{encoding}' LC_COLLATE 'C' LC_CTYPE 'C'"
     name = databases.create("template0", options)
     try:
-        with psycopg.connect(databases.url(name), autocommit=True) as connection:
-            with pytest.raises(FeatureNotSupported) as error:
-                connection.execute(installer("postgres").encode())
-            sentence = f"alkstore needs a database in UTF8; this one is in {encoding}"
-            assert error.value.diag.message_primary == sentence
+        url = databases.url(name)
+        sentence = f"alkstore needs a database in UTF8; this one is in {encoding}"
+        with pytest.raises(alkstore.Unavailable, match=sentence):
+            alkstore.install(url)
+        with psycopg.connect(url, autocommit=True, client_encoding="UTF8") as connection:
+            for script in [installer("postgres"), *migration_statements("postgres")]:
+                with pytest.raises(FeatureNotSupported) as error:
+                    connection.execute(script.encode())
+                assert error.value.diag.message_primary == sentence
             found = connection.execute("SELECT to_regnamespace('alkstore')").fetchall()
             assert found == [(None,)]
     finally:
         databases.drop(name)
+
+
+def test_the_installer_is_ascii() -> None:
+    """The server converts the whole script before the installer can check its encoding."""
+    assert [line for line in installer("postgres").splitlines() if not line.isascii()] == []
+
+
+def test_a_schema_whose_name_ends_in_front_does_not_make_a_router(pg_url: str) -> None:
+    with psycopg.connect(pg_url, autocommit=True) as connection:
+        connection.execute("CREATE SCHEMA alkstore_front; DROP INDEX alkstore._job_due")
+    assert alkstore.install(pg_url)
 
 
 @ways
