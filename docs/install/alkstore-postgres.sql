@@ -264,7 +264,8 @@ BEGIN
     RAISE EXCEPTION 'alkstore needs PostgreSQL 14 or later; this server is %', current_setting('server_version')
       USING ERRCODE = 'feature_not_supported';
   END IF;
-  -- Names are measured, and payloads are stored, in UTF-8.
+  -- Names are measured, and payloads are stored, in UTF-8. The installer must be ASCII and have no Unicode escapes, or
+  -- the server fails to convert it before it reaches this check.
   IF current_setting('server_encoding') <> 'UTF8' THEN
     RAISE EXCEPTION 'alkstore needs a database in UTF8; this one is in %', current_setting('server_encoding')
       USING ERRCODE = 'feature_not_supported';
@@ -913,7 +914,7 @@ if it did, and false if the session has no such request.
 Example:
   SELECT alkstore.mute(''emails'');';
 
--- The default is a row, because ALTER DATABASE … SET needs a superuser, does not reach open sessions and is not in a pg_dump.
+-- The default is a row, because ALTER DATABASE ... SET needs a superuser, does not reach open sessions and is not in a pg_dump.
 CREATE OR REPLACE FUNCTION @alkstore@.notify_default() RETURNS text
 LANGUAGE sql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$ SELECT coalesce((SELECT 'always' FROM @alkstore@._setting s WHERE s.name = 'notify_always'), 'on') $$;
@@ -12668,7 +12669,9 @@ SELECT
     CASE WHEN s.needs_escapes THEN 'E' || escaped.subject ELSE quote_literal(f.subject) END,
     -- A name that starts with a hyphen goes after --, or it would be read as an option.
     format(
-      CASE WHEN starts_with(s.name, '-') THEN '%2$s--exec … -- %1$s' ELSE '%1$s %2$s--exec …' END,
+      replace(
+        CASE WHEN starts_with(s.name, '-') THEN '%2$s--exec ... -- %1$s' ELSE '%1$s %2$s--exec ...' END,
+        '...', chr(8230)),  -- an ellipsis, which the installer must not contain (core/schema.sql)
       CASE
         WHEN s.needs_escapes THEN '$' || escaped.name
         WHEN s.name ~ '^[A-Za-z0-9_][A-Za-z0-9_./:@=+-]*$' THEN s.name

@@ -12238,11 +12238,11 @@ CREATE VIEW alkstore.doctor AS
         CASE
             WHEN needs_escapes THEN ('E'::text || escaped.subject)
             ELSE quote_literal(subject)
-        END, format(
+        END, format(replace(
         CASE
-            WHEN starts_with(name, '-'::text) THEN '%2$s--exec … -- %1$s'::text
-            ELSE '%1$s %2$s--exec …'::text
-        END,
+            WHEN starts_with(name, '-'::text) THEN '%2$s--exec ... -- %1$s'::text
+            ELSE '%1$s %2$s--exec ...'::text
+        END, '...'::text, chr(8230)),
         CASE
             WHEN needs_escapes THEN ('$'::text || escaped.name)
             WHEN (name ~ '^[A-Za-z0-9_][A-Za-z0-9_./:@=+-]*$'::text) THEN name

@@ -51,6 +51,20 @@ def shards_of(url: str) -> list[str]:
     ]
 
 
+def set_statement_timeout(url: str) -> None:
+    """Give a database a default timeout that no test reaches."""
+    rows(url, f"ALTER DATABASE {conninfo_to_dict(url)['dbname']} SET statement_timeout = '1h'")
+
+
+def remote_statement_timeouts(front: str, server: str) -> list[str]:
+    """Return the timeout that a new session of the router has in each of a server's databases."""
+    function = f"""
+        CREATE OR REPLACE FUNCTION timeouts() RETURNS SETOF text LANGUAGE plproxy
+        AS $$ CLUSTER '{server}'; RUN ON ALL; SELECT current_setting('statement_timeout'); $$"""
+    rows(front, function)
+    return [timeout for (timeout,) in rows(front, "SELECT timeouts()")]
+
+
 def rows(url: str, sql: str) -> list[Any]:
     with psycopg.connect(url) as connection:
         cursor = connection.execute(sql)

@@ -18,7 +18,13 @@ import alkstore
 from alkstore.runner import run
 from alkstore.worker import state
 from tests.harness import pgbouncer
-from tests.harness.front import configure_shards, rows, shards_of
+from tests.harness.front import (
+    configure_shards,
+    remote_statement_timeouts,
+    rows,
+    set_statement_timeout,
+    shards_of,
+)
 from tests.harness.proxy import Proxy
 from tests.python.helpers.manual import ROOT, blocks
 from tests.python.helpers.waiting import until
@@ -132,3 +138,14 @@ def test_in_transaction_mode_a_worker_can_have_several_queues_on_the_hanging_sha
             ids = [store.queue("c").enqueue(n) for n in range(20)]
             until(lambda: len(ran) == 20 and "claim failed" in caplog.text)
         assert sorted(job.id for job in ran) == ids
+
+
+@pytest.mark.parametrize("pool_mode", ["session", "transaction"])
+@pytest.mark.usefixtures("recipe")
+def test_pgbouncer_disables_the_statement_timeout_of_a_shard(
+    pg_url: str, shards: list[str]
+) -> None:
+    for shard in shards:
+        set_statement_timeout(shard)
+    for _ in range(3):  # later sessions reuse PgBouncer's connections
+        assert remote_statement_timeouts(pg_url, "alkstore") == ["0", "0"]

@@ -7,10 +7,17 @@ import subprocess
 from datetime import UTC, datetime
 
 import psycopg
+import pytest
 from psycopg.conninfo import make_conninfo
 
 import alkstore
-from tests.harness.front import psql, rows, shards_of
+from tests.harness.front import (
+    psql,
+    remote_statement_timeouts,
+    rows,
+    set_statement_timeout,
+    shards_of,
+)
 from tests.python.conftest import Databases
 from tests.python.helpers.manual import ROOT, blocks, run
 from tests.python.helpers.waiting import until
@@ -36,6 +43,9 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
     configure_shards, tenants, notices, add_shard, grow, *rest = blocks(page, "sql")
     move_tenant, _, routers, spread, produce, move = rest  # test_hanging_shard.py runs the second
     (generate,) = (f"cd {ROOT} && {line}" for line in blocks(page, "sh"))
+
+    for url in hosts.values():
+        set_statement_timeout(url)
 
     with psycopg.connect(empty_pg_url, autocommit=True) as connection:
         connection.execute(configure_shards)
@@ -68,6 +78,8 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
             psql(hosts["front2"], subprocess.check_output(["pg_dump", empty_pg_url], text=True))
             rows(hosts["front2"], routers)
             connection.execute(routers)
+            assert remote_statement_timeouts(empty_pg_url, "alkstore") == ["0"] * 3
+            assert remote_statement_timeouts(empty_pg_url, "alkstore_routers") == ["0"] * 2
             rows(hosts["front2"], grow)
             ids = [store.queue(f"emails/tenant={n}").enqueue(1) for n in range(40)]
             assert {job_id // RANGE for job_id in ids[:20]} == {0, 1}
@@ -79,3 +91,16 @@ def test_the_examples_spread_a_hot_queue_and_add_a_shard(
         assert [job.payload for job in left] == ["before", "still"]
     databases.drop(third)
     databases.drop(second)
+
+
+def test_a_call_that_is_cancelled_on_its_shard_ends(pg_url: str) -> None:
+    [option] = re.findall(r"(query_timeout) '\d+'", blocks(PAGE, "sql")[0])
+    cancel = """
+        CREATE FUNCTION cancel() RETURNS trigger LANGUAGE plpgsql
+        AS 'BEGIN PERFORM pg_cancel_backend(pg_backend_pid()), pg_sleep(60); END';
+        CREATE TRIGGER cancel BEFORE INSERT ON alkstore._job EXECUTE FUNCTION cancel()"""
+    rows(shards_of(pg_url)[0], cancel)
+    rows(pg_url, f"ALTER SERVER alkstore OPTIONS ({option} '1')")
+    for _ in range(5):  # whether PL/Proxy misses the reply depends on how its packets arrive
+        with pytest.raises(psycopg.OperationalError, match=r"query timeout|user request"):
+            rows(pg_url, "SET statement_timeout = '60s'; SELECT alkstore.enqueue('b', '1')")
