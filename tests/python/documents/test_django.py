@@ -70,6 +70,8 @@ assert queue.workers() == []
 
 def test_the_examples_of_results_and_middleware_run(tmp_path: Path) -> None:
     pages = read("guides/django-results", "python") + read("guides/django-middleware", "python")
+    # test_django_tenants.py runs this section, which needs another project.
+    pages = re.sub(r"(?s)## Run tasks in a django-tenants schema.*?(?=\n## )", "", pages)
     django_project(pages + LISTS + LANGUAGE, tmp_path)
     commands = "python manage.py migrate; python manage.py shell -c 'import session'"
     assert "['de', False]" in run_with_log(f"unset PGDATABASE; {commands}", tmp_path)
