@@ -8,4 +8,5 @@ WHERE v.version GLOB '0.1[12].*' AND EXISTS (SELECT 1 FROM main.__alkstore_queue
   AND coalesce(j.payload, (SELECT p.payload FROM main.__alkstore_payload p WHERE p.id = j.id))
     GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
 
-INSERT OR IGNORE INTO main.__alkstore_key (id) SELECT id FROM main.__alkstore_notice;
+INSERT OR IGNORE INTO main.__alkstore_key (id)
+SELECT n.id FROM main.alkstore_version v CROSS JOIN main.__alkstore_notice n WHERE v.version GLOB '0.1[12].*';
