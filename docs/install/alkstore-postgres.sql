@@ -6,7 +6,7 @@ DO $alkstore_installer$
 DECLARE
   parts text[] := ARRAY[$alkstore_body$
 -- First installer step: finds out what is installed, and decides whether to install, upgrade, repair or do nothing. A repair is
--- an upgrade from the current version to itself, and runs when objects are missing.
+-- an upgrade from the current version to itself, and runs when objects are missing or were recreated without their privileges.
 --
 -- The existing objects are inspected in the catalogs and never called. They could belong to any role, and would run with the
 -- installer's privileges. The Python package extracts the inner query and runs it when it opens a database.
@@ -15,6 +15,7 @@ DECLARE
 --   alkstore.installed      true if this version is complete or a later one is installed; the other steps are then skipped
 --   alkstore.upgrade_from   the installed version as an array, such as {0,4,1}; empty for a new installation
 --   alkstore.objects        JSON: the names of all objects of this version, by kind
+--   alkstore.exposed        the OIDs of the recreated routines that PUBLIC may execute by default, as an array
 --   alkstore.lost           JSON: the missing tables that held user data (upgrades and repairs only)
 --   alkstore.new_sequences  true if a sequence may be recreated and must be advanced (upgrades and repairs only)
 -- Locks: the installer lock (advisory key 7021796452613521) until commit, unless there is nothing to do. It polls for the lock
@@ -32,6 +33,9 @@ DECLARE
   expected json;
   missing json;
   lost json;
+  exposed oid[];
+  exposed_names text;
+  may_revoke boolean;
   is_complete boolean;
   listed text;
 BEGIN
@@ -174,8 +178,18 @@ BEGIN
             WHERE r.nspname = n.nspname::text || '_front' AND r.nspowner = n.nspowner AND p.proname = 'last_id') AS is_router
         OFFSET 0) v
     ) f;
+    -- A schema-diff tool recreates routines with PostgreSQL's default privileges, which let PUBLIC execute them.
+    SELECT coalesce(array_agg(p.oid), '{}'), string_agg(DISTINCT p.proname::text, ', '), bool_and(pg_has_role(p.proowner, 'MEMBER'))
+    INTO exposed, exposed_names, may_revoke
+    FROM pg_catalog.pg_proc p
+    WHERE p.pronamespace = to_regnamespace('@alkstore@') AND NOT of_router
+      AND p.proname IN (SELECT json_array_elements_text(expected -> 'function'))
+      -- The default right is the first entry of an ACL. An administrator's GRANT adds PUBLIC after the owner.
+      AND (p.proacl IS NULL OR (SELECT a.grantee FROM aclexplode(p.proacl) a LIMIT 1) = 0)
+      -- A restore turns such a GRANT into the default, so skip the routines that it created. They precede its primary keys.
+      AND p.oid > (SELECT min(k.oid) FROM pg_catalog.pg_constraint k WHERE k.connamespace = p.pronamespace AND k.contype = 'p');
     is_complete := string_to_array(version, '.')::int[] > string_to_array(new_version, '.')::int[]
-      OR version = new_version AND missing IS NULL;
+      OR version = new_version AND missing IS NULL AND (exposed = '{}' OR NOT may_revoke);
     EXIT WHEN has_lock OR is_complete;
     -- Only one installer runs at a time. Any role can take this lock, so the wait is limited, and the loop inspects the schema
     -- again each time in case another installer has finished the work.
@@ -191,7 +205,7 @@ BEGIN
     END IF;
     PERFORM pg_sleep(0.1);
   END LOOP;
-  PERFORM set_config('alkstore.objects', expected::text, true);
+  PERFORM set_config('alkstore.objects', expected::text, true), set_config('alkstore.exposed', exposed::text, true);
   IF version IS NULL THEN
     RETURN;  -- a new installation; core/schema.sql checks any existing schema
   ELSIF stranger IS NOT NULL THEN
@@ -212,6 +226,10 @@ BEGIN
     PERFORM set_config('alkstore.installed', 'true', true);
     RAISE NOTICE 'alkstore % is already installed%', version,
       CASE WHEN version <> new_version THEN format(' and was not downgraded to %s', new_version) ELSE '' END;
+    IF exposed <> '{}' THEN
+      RAISE WARNING 'PUBLIC can execute these recreated alkstore routines: %', exposed_names
+        USING HINT = format('Run the installer of version %s as the owner of the schema.', version);
+    END IF;
   ELSIF of_router THEN
     -- An upgrade would replace the functions that reach the shards with ones that use new, empty tables.
     RAISE EXCEPTION 'alkstore % in this database is a router: upgrade each shard, and then run front.sql again', version
@@ -233,16 +251,20 @@ BEGIN
       USING ERRCODE = 'object_not_in_prerequisite_state', HINT = 'To upgrade it, run ALTER EXTENSION alkstore UPDATE.';
   ELSE
     IF version = new_version THEN
-      RAISE NOTICE 'repairing alkstore %, which is missing %', version, listed;
+      RAISE NOTICE 'repairing alkstore %, which is missing %', version, coalesce(listed, 'privileges');
     ELSE
       RAISE NOTICE 'upgrading alkstore from % to %', version, new_version;
+    END IF;
+    IF exposed <> '{}' THEN
+      RAISE WARNING 'revoking the default right of PUBLIC to execute these recreated alkstore routines: %', exposed_names
+        USING HINT = 'If a role can no longer call them, repeat its grants.';
     END IF;
     IF lost IS NOT NULL THEN
       RAISE WARNING 'these alkstore tables were missing and are recreated empty: %',
         (SELECT string_agg(l ->> 0, ', ') FROM json_array_elements(lost) l);
     END IF;
     PERFORM set_config('alkstore.lost', coalesce(lost::text, '[]'), true),
-      set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = new_version AND strpos(listed, 'sequence ') > 0)::text, true);
+      set_config('alkstore.new_sequences', (lost IS NOT NULL OR version = new_version AND strpos(coalesce(listed, ''), 'sequence ') > 0)::text, true);
     PERFORM set_config('alkstore.upgrade_from', string_to_array(version, '.')::text, true);
     -- Create new objects as the role that owns the existing ones.
     PERFORM set_config('role', r.rolname, true)
@@ -467,10 +489,13 @@ BEGIN
   FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id AND p.prokind = 'p';
 
   -- Save all privileges. The owner's are included, so the list also records the name of every object that existed before.
+  -- An exposed routine (core/installed.sql) counts as new: PUBLIC loses it, and the roles that need it get it back.
   PERFORM set_config('alkstore.grants', (
     SELECT json_agg(g)::text FROM (
       SELECT 'ROUTINE' AS kind, p.proname AS name, a.grantee, a.privilege_type AS privilege, a.is_grantable AS grantable
-      FROM pg_catalog.pg_proc p, aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a WHERE p.pronamespace = schema_id
+      FROM pg_catalog.pg_proc p, aclexplode(coalesce(p.proacl, acldefault('f', p.proowner))) a
+      WHERE p.pronamespace = schema_id
+        AND NOT (p.oid = ANY (current_setting('alkstore.exposed')::oid[]) AND a.grantee IN (0, p.proowner))
       UNION
       SELECT 'TABLE', v.relname, a.grantee, a.privilege_type, a.is_grantable
       FROM pg_catalog.pg_class v, aclexplode(coalesce(v.relacl, acldefault('r', v.relowner))) a

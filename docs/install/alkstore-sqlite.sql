@@ -8022,7 +8022,8 @@ WHERE v.version GLOB '0.1[12].*' AND EXISTS (SELECT 1 FROM main.__alkstore_queue
   AND coalesce(j.payload, (SELECT p.payload FROM main.__alkstore_payload p WHERE p.id = j.id))
     GLOB '{"queue":"*","job_id":*,"last_error":"*","died_at":*}';
 
-INSERT OR IGNORE INTO main.__alkstore_key (id) SELECT id FROM main.__alkstore_notice;
+INSERT OR IGNORE INTO main.__alkstore_key (id)
+SELECT n.id FROM main.alkstore_version v CROSS JOIN main.__alkstore_notice n WHERE v.version GLOB '0.1[12].*';
 
 -- Upgrade step from 0.11.0 to 0.13.0, which had no __alkstore_batch. It also rebuilds that table after data loss. If the table has
 -- rows, no children are read. Acked children have left no row, so they are not counted.
@@ -8085,42 +8086,46 @@ WHERE event_offset > 0 AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE 
 GROUP BY NULL;
 
 -- The remaining statements scan all jobs, so they run only after data loss. SQLite tests EXISTS for each row, so
--- those on tables with payloads use a range of IDs that is otherwise empty.
+-- those on tables that grow with jobs use a range of IDs that is otherwise empty, or a LIMIT that is otherwise 0 (-1 means no limit).
+
+-- A notice's mark is deleted with its row in __alkstore_key.
+INSERT OR IGNORE INTO main.__alkstore_key (id)
+SELECT id FROM main.__alkstore_notice WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 -- The key of a lost job would block its serial_key forever.
 DELETE FROM main.__alkstore_key
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- No sweep would delete the progress of a lost job.
 DELETE FROM main.__alkstore_status
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND state IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- Batches need their parents, and a row in __alkstore_key for each job.
 DELETE FROM main.__alkstore_child
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND parent_id NOT IN (SELECT id FROM main.__alkstore_job_2) AND parent_id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 DELETE FROM main.__alkstore_batch
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- Once revived, a dead parent would wait forever for a lost child.
 UPDATE main.__alkstore_child SET outcome = 'cancelled'
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND outcome IS NULL AND id NOT IN (SELECT id FROM main.__alkstore_job_2);
 
 UPDATE main.__alkstore_batch SET parent_id = NULL
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_child);
 
 INSERT OR IGNORE INTO main.__alkstore_key (id, queue)
 SELECT c.id, (SELECT j.queue FROM main.__alkstore_job_2 j WHERE j.id = c.id)
 FROM (
   SELECT id FROM main.__alkstore_child WHERE outcome IS NULL OR id IN (SELECT id FROM main.__alkstore_dead_job)
-  UNION SELECT id FROM main.__alkstore_batch UNION SELECT id FROM main.__alkstore_status WHERE state IS NULL) c
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
+  UNION ALL SELECT id FROM main.__alkstore_batch UNION ALL SELECT id FROM main.__alkstore_status WHERE state IS NULL) c
+LIMIT (SELECT -count(*) FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 -- The previous statement could enqueue a notice, so it creates the job ID counter. Leave a new database without one.
 DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
@@ -8132,10 +8137,11 @@ WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_
   AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
   AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
 
--- Before 0.18.0, a released parent did not wait for a revived child.
+-- Before 0.18.0, a released parent did not wait for a revived child. alkstore_version still shows the earlier version.
 UPDATE main.__alkstore_job_2 SET ready = 2
-WHERE id IN (SELECT id FROM main.__alkstore_batch) AND +ready <> 2 AND attempts = released AND EXISTS (
-  SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
+WHERE id IN (SELECT id FROM main.__alkstore_batch WHERE id > (SELECT 0 FROM main.alkstore_version WHERE version GLOB '0.1[1-7].*'))
+  AND +ready <> 2 AND attempts = released AND EXISTS (
+    SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
 
 -- Another queue's job could reuse a lost job's ID, and occupy its slot.
 UPDATE main.__alkstore_queue_limit SET held = '[]'
@@ -8159,7 +8165,7 @@ WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_
 -- Every job must have a payload. A lost one becomes the JSON value null.
 INSERT OR IGNORE INTO main.__alkstore_payload (id, payload)
 SELECT id, 'null' FROM (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job)
-WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss') AND payload IS NULL;
+WHERE payload IS NULL LIMIT (SELECT -count(*) FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss');
 
 DROP TABLE IF EXISTS temp.alkstore_accept_data_loss;
 

@@ -11,6 +11,7 @@ from alkstore.engines.installers import installer
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.helpers.every_call import make_every_call
+from tests.python.helpers.postgres_install import ALREADY
 from tests.python.helpers.roles import KINDS
 
 pytestmark = pytest.mark.slow
@@ -26,8 +27,8 @@ ACCESS = """
       AND has_table_privilege(%(role)s, oid, privilege)"""
 
 
-def dump(url):
-    command = ["pg_dump", "--schema-only", "--no-privileges", "--no-owner", url]
+def dump(url, options=("--no-privileges",)):
+    command = ["pg_dump", "--schema-only", *options, "--no-owner", url]
     text = subprocess.run(command, check=True, capture_output=True, text=True).stdout
     return "\n".join(line for line in text.splitlines() if not line.startswith("\\"))
 
@@ -51,6 +52,12 @@ class Database:
         return {
             name for kind in kinds for name in self.run(f"SELECT alkstore._rights('{kind}')")[0][0]
         }
+
+    def recreate(self, *routines):
+        """Drop and create the routines, as a schema-diff tool does."""
+        for name in routines:
+            [(definition,)] = self.run(f"SELECT pg_get_functiondef('alkstore.{name}'::regproc)")
+            self.run(f"DROP ROUTINE alkstore.{name}; {definition}")
 
     def findings(self):
         return self.run("""
@@ -197,6 +204,46 @@ def test_a_restored_earlier_release_is_upgraded_and_restricted(empty, empty_pg_u
     assert empty.run("SELECT has_schema_privilege('watcher', 'alkstore', 'USAGE')") == [(False,)]
     empty.run("SELECT alkstore.grant_viewer('watcher')")
     assert empty.access("watcher") == empty.rights("viewer")
+
+
+@pytest.mark.parametrize("release", [None, "0.24.1"])
+def test_the_installer_repairs_the_privileges_of_recreated_routines(empty, release):
+    empty.run(releases.installer(release, "postgres") if release else installer("postgres"))
+    empty.run("SELECT alkstore.grant_worker('app'), alkstore.grant_viewer('watcher')")
+    empty.recreate("claim_next", "run_jobs", "cancel", "revoke_all")
+    empty.run("""
+        GRANT EXECUTE ON FUNCTION alkstore.cancel TO team;
+        GRANT EXECUTE ON FUNCTION alkstore.version TO PUBLIC;
+        CREATE FUNCTION alkstore.own() RETURNS int RETURN 1""")
+    empty.run(installer("postgres"))
+    assert empty.access("public") == {"version", "own"}
+    assert empty.access("team") == {"version", "own", "cancel"}
+    assert empty.access("watcher") == empty.rights("viewer") | {"own"}
+    assert empty.access("app") == empty.rights("worker") | {"own"}
+    assert empty.warnings[-1].endswith("routines: cancel, claim_next, revoke_all, run_jobs")
+    empty.run(installer("postgres"))
+    assert empty.warnings[-1] == ALREADY
+
+
+def test_the_installer_only_warns_a_role_that_cannot_revoke(empty):
+    empty.run(installer("postgres"))
+    empty.recreate("claim_next")
+    empty.run("SET ROLE app")
+    empty.run(installer("postgres"))
+    assert empty.warnings[-2:] == [
+        ALREADY,
+        "PUBLIC can execute these recreated alkstore routines: claim_next",
+    ]
+
+
+def test_the_installer_keeps_restored_grants_to_public(empty, pg_url):
+    with psycopg.connect(pg_url, autocommit=True) as source:
+        source.execute("GRANT EXECUTE ON ALL ROUTINES IN SCHEMA alkstore TO PUBLIC")
+    empty.run(dump(pg_url, options=()))
+    granted = empty.access("public")
+    empty.recreate("claim_next")
+    empty.run(installer("postgres"))
+    assert granted - empty.access("public") == {"claim_next"}
 
 
 def test_calls_need_no_stored_row(empty_pg_url):
