@@ -21,6 +21,7 @@ RECIPES = {
 # These have their own tests, the first in test_sweep_all.py.
 del RECIPES["Sweep everything"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
+[TRIGGER] = RECIPES.pop("Debounce from a trigger")
 CREATE_BATCH, CANCEL_BATCH = RECIPES.pop("Cancel a nested batch")
 
 # The last line of a statement, and the result that it shows. A function's body is indented.
@@ -116,6 +117,19 @@ def test_the_call_fails_if_its_snapshot_misses_the_waiting_job(producer, store):
         store.queue("q").enqueue(1, unique_key="k")
         with pytest.raises(psycopg.errors.SerializationFailure):
             connection.execute("SELECT alkstore.debounce('q', 'k', '2', 30)")
+
+
+@pytest.mark.parametrize("engine", ["postgres"])
+def test_the_statement_trigger_writes_one_job_for_each_key(store, target):
+    with granted(TRIGGER, target) as url, psycopg.connect(target, autocommit=True) as owner:
+        owner.execute("""
+            CREATE TABLE products AS SELECT n % 2 shop, n AS version FROM generate_series(1, 500) n;
+            GRANT ALL ON products TO PUBLIC""")
+        owner.execute(TRIGGER)
+        with psycopg.connect(url) as producer:
+            producer.execute("UPDATE products SET version = version + 1")
+        jobs = owner.execute("SELECT payload FROM alkstore.jobs ORDER BY job_id").fetchall()
+    assert jobs == [({"shop": 0, "version": 501},), ({"shop": 1, "version": 500},)]
 
 
 # -- Cancelling a nested batch
