@@ -2649,7 +2649,7 @@ WITH (autovacuum_vacuum_scale_factor = 0.01);
 -- Counts the children that were added. A batch can have several rows, so that concurrent calls do not wait for each other.
 CREATE TABLE IF NOT EXISTS @alkstore@._batch_tally (
   parent_id bigint NOT NULL,
-  first_id  bigint NOT NULL,  -- the first child that the row counted
+  first_id  bigint NOT NULL,  -- a child that the row's first transaction added, which makes the key unique
   added     bigint NOT NULL,
   PRIMARY KEY (parent_id, first_id)
 )
@@ -2692,13 +2692,22 @@ BEGIN
   ON CONFLICT DO NOTHING;
 END $$;
 
--- Counts new children in a row that no other transaction is using.
+-- Counts new children in a row that no other transaction is using. An update passes every version of the row that
+-- its own transaction has written, so a transaction with many calls moves on to a new row at intervals.
 CREATE OR REPLACE FUNCTION @alkstore@._tally_children(parent bigint, first_child bigint, children bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
+DECLARE
+  calls_per_row CONSTANT int := 100;
+  calls bigint := coalesce(nullif(current_setting('alkstore._tally_calls', true), ''), '0')::bigint + 1;
 BEGIN
+  PERFORM set_config('alkstore._tally_calls', calls::text, true);
+  IF calls % calls_per_row = 0 THEN
+    PERFORM set_config('alkstore._tally_row', first_child::text, true);
+  ELSIF calls > calls_per_row THEN
+    first_child := current_setting('alkstore._tally_row')::bigint;
   -- At a higher level, a row that has changed since the snapshot would cause a serialization failure.
-  IF current_setting('transaction_isolation') = 'read committed' THEN
+  ELSIF current_setting('transaction_isolation') = 'read committed' THEN
     UPDATE @alkstore@._batch_tally t SET added = t.added + children
     WHERE t.parent_id = parent AND t.first_id = (
       SELECT l.first_id FROM @alkstore@._batch_tally l WHERE l.parent_id = parent LIMIT 1 FOR NO KEY UPDATE SKIP LOCKED);
@@ -3837,8 +3846,16 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@._prune_keys() RETURNS trigger
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  keys_per_firing CONSTANT int := 64;
+  firings bigint := coalesce(nullif(current_setting('alkstore._key_prunings', true), ''), '0')::bigint + 1;
+  is_power_of_two boolean := firings & (firings - 1) = 0;
 BEGIN
-  PERFORM @alkstore@._delete_expired_keys(64, @alkstore@._now()) WHERE current_setting('transaction_isolation') = 'read committed';
+  PERFORM set_config('alkstore._key_prunings', firings::text, true);
+  -- A run also passes the keys that this transaction has deleted, so its runs get rarer and larger.
+  IF is_power_of_two AND current_setting('transaction_isolation') = 'read committed' THEN
+    PERFORM @alkstore@._delete_expired_keys(keys_per_firing * firings, @alkstore@._now());
+  END IF;
   RETURN NULL;
 END $$;
 
@@ -6360,12 +6377,15 @@ BEGIN
         USING ERRCODE = 'AK003', HINT = 'It becomes due when its last child ends.';
     END IF;
   END IF;
+  -- Only a change is written; replace_job explains why.
   UPDATE @alkstore@._job j SET
     priority = coalesce(_move_to.priority, j.priority),
     run_at = coalesce(_move_to.run_at, j.run_at),
     ready = CASE WHEN j.ready IS NOT NULL THEN coalesce(due <= moment, j.ready) END,
     due_at = CASE WHEN j.ready IS NULL AND j.gated THEN j.due_at ELSE coalesce(due, j.due_at) END
-  WHERE j.id = job_id;
+  WHERE j.id = job_id AND (
+    j.priority <> _move_to.priority OR j.run_at <> _move_to.run_at OR j.ready <> (due <= moment)
+    OR j.due_at <> due AND (j.ready IS NULL AND j.gated) IS NOT TRUE) IS TRUE;
 END $$;
 
 CREATE OR REPLACE FUNCTION @alkstore@.reschedule(
@@ -6465,7 +6485,8 @@ BEGIN
     UPDATE @alkstore@._keyed_job k SET unique_key = NULL WHERE k.job_id = twin;
     RETURN false;
   END IF;
-  UPDATE @alkstore@._job j SET payload = checked WHERE j.id = twin;
+  -- Only a change is written, because later calls in this transaction, as from a row trigger, pass every row version.
+  UPDATE @alkstore@._job j SET payload = checked WHERE j.id = twin AND j.payload::text <> checked::text;
   IF delay_s IS NOT NULL THEN
     PERFORM @alkstore@._move_to(twin, least(moment + make_interval(secs => delay_s), latest), NULL, moment);
   END IF;
@@ -13287,10 +13308,13 @@ Errors: AK001 invalid_name.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';
 
--- run_jobs is a worker that runs inside PostgreSQL.
+-- run_jobs is a worker that runs inside PostgreSQL. After check_call, it repeats the steps claim, report, run and count_attempt.
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
 -- sets search_path first and after every COMMIT. Its declarations are resolved before that, so they qualify every name.
+-- The steps are blocks, because the caller would need a grant on each function, which the dump of an older extension lacks.
+--
+-- Only the handler's transaction has the default isolation level. Above READ COMMITTED, concurrent claims and check-ins would fail.
 --
 -- Changes: only through public calls and the handler.
 -- Locks: those of the calls, until the next COMMIT. The job's row stays locked while its handler runs.
@@ -13305,73 +13329,77 @@ LANGUAGE plpgsql
 AS $$
 DECLARE
   caller_path pg_catalog.text := pg_catalog.current_setting('search_path');
-  handler_id pg_catalog.regprocedure := pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)');
-  stop_at pg_catalog.timestamptz;
-  timeout interval;
+  handler_id pg_catalog.regprocedure :=
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)');
+  jsonb_handler_id pg_catalog.regprocedure :=
+    pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.jsonb, pg_catalog.text)');
   handler_call pg_catalog.text;
-  name pg_catalog.text;
+  stop_at pg_catalog.timestamptz;
+  is_stopping boolean;
+  cancellation pg_catalog.text;
+  -- The current attempt.
   job pg_catalog.record;
   started_at pg_catalog.timestamptz;
-  is_idle boolean;
-  is_stopping boolean := false;
-  cancellation pg_catalog.text;
-  detail pg_catalog.text;
-  hint pg_catalog.text;
-  location pg_catalog.text;
+  outcome pg_catalog.text;  -- done, retried or released
   -- For the next check-in.
-  check_in_at pg_catalog.timestamptz;
+  reported_at pg_catalog.timestamptz := pg_catalog.clock_timestamp();
   busy int;
   reported_busy int;
-  done int := 0;
-  retried int := 0;
-  empty_histogram bigint[];
-  waited bigint[];
-  took bigint[];
-  bucket_starts interval[];
-  bucket int;
+  attempts pg_catalog.jsonb[] := '{}'::pg_catalog.jsonb[];
 BEGIN
   SET LOCAL search_path = pg_catalog, pg_temp;
-  IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = '@alkstore@.run_jobs'::regproc) THEN  -- see upgrades/0.23.0.sql
-    RAISE EXCEPTION 'run_jobs is disabled, because Python packages before 0.23.0 would refuse this schema'
-      USING ERRCODE = 'object_not_in_prerequisite_state',
-            HINT = format('If none is in use, run as the owner: ALTER PROCEDURE %s SECURITY INVOKER;', '@alkstore@.run_jobs'::regproc);
-  END IF;
-  timeout := current_setting('statement_timeout')::interval;
-  check_in_at := clock_timestamp() + interval '10 seconds';
-  empty_histogram := array_fill(0::bigint, ARRAY[40]);
-  waited := empty_histogram;
-  took := empty_histogram;
-  bucket_starts := ARRAY(SELECT 2 ^ n * interval '1 ms' FROM generate_series(0, 38) n);
+
   -- A mistake in the call must not use up the jobs' attempts.
-  SELECT format('SELECT %s.%I($1, $2)', p.pronamespace::regnamespace, p.proname) INTO handler_call FROM pg_catalog.pg_proc p
-  WHERE p.oid = handler_id AND p.prokind = 'f' AND has_function_privilege(p.oid, 'EXECUTE');
-  IF NOT FOUND THEN
-    RAISE EXCEPTION 'invalid_option: handler %(json, text) is not a function that role % can execute', handler, current_user
-      USING ERRCODE = 'AK003';
-  ELSIF (for_s > 0 AND for_s <= 2147483647) IS NOT TRUE THEN
-    RAISE EXCEPTION 'invalid_option: for_s must be positive and at most 2147483647, but is %', for_s USING ERRCODE = 'AK003';
-  ELSIF until_idle IS NULL THEN
-    RAISE EXCEPTION 'invalid_option: until_idle must be true or false' USING ERRCODE = 'AK003';
-  ELSIF NOT until_idle AND timeout BETWEEN '1 ms' AND make_interval(secs => for_s) THEN
-    RAISE EXCEPTION 'invalid_option: statement_timeout (%) would cancel this call', timeout
-      USING ERRCODE = 'AK003', HINT = format('Raise it above for_s, which is %s seconds.', for_s);
-  END IF;
+  <<check_call>>
+  DECLARE
+    timeout interval := pg_catalog.current_setting('statement_timeout')::interval;
+  BEGIN
+    SELECT format('SELECT %s.%I($1, $2)', p.pronamespace::regnamespace, p.proname) INTO handler_call
+    FROM pg_catalog.pg_proc p WHERE p.oid = handler_id AND p.prokind = 'f' AND has_function_privilege(p.oid, 'EXECUTE');
+    -- upgrades/0.23.0.sql disables the procedure in this way.
+    IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = '@alkstore@.run_jobs'::regproc) THEN
+      RAISE EXCEPTION 'run_jobs is disabled, because Python packages before 0.23.0 would refuse this schema'
+        USING ERRCODE = 'object_not_in_prerequisite_state', HINT = format(
+          'If none is in use, run as the owner: ALTER PROCEDURE %s SECURITY INVOKER;', '@alkstore@.run_jobs'::regproc);
+    ELSIF handler_id IS NULL AND jsonb_handler_id IS NOT NULL THEN
+      RAISE EXCEPTION 'invalid_option: handler % takes its payload as jsonb, but must take json', handler
+        USING ERRCODE = 'AK003', HINT = 'Declare it with (payload json, queue text), and use payload::jsonb inside it.';
+    ELSIF handler_call IS NULL THEN
+      RAISE EXCEPTION 'invalid_option: handler %(json, text) is not a function that role % can execute',
+        handler, current_user USING ERRCODE = 'AK003';
+    ELSIF (for_s > 0 AND for_s <= 2147483647) IS NOT TRUE THEN
+      RAISE EXCEPTION 'invalid_option: for_s must be positive and at most 2147483647, but is %', for_s
+        USING ERRCODE = 'AK003';
+    ELSIF until_idle IS NULL THEN
+      RAISE EXCEPTION 'invalid_option: until_idle must be true or false' USING ERRCODE = 'AK003';
+    ELSIF NOT until_idle AND timeout BETWEEN '1 ms' AND make_interval(secs => for_s) THEN
+      RAISE EXCEPTION 'invalid_option: statement_timeout (%) would cancel this call', timeout
+        USING ERRCODE = 'AK003', HINT = format('Raise it above for_s, which is %s seconds.', for_s);
+    END IF;
+  END check_call;
+
   stop_at := clock_timestamp() + make_interval(secs => for_s);
   -- Successive calls share an ID and never check out, so that the worker stays listed between them.
   worker_id := coalesce(worker_id, 'sql:' || left(queue, 60));
-  COMMIT;  -- "invalid transaction termination" here means that the CALL is inside a transaction block
-  SET LOCAL search_path = pg_catalog, pg_temp;
 
   LOOP
-    is_idle := false;
-    is_stopping := is_stopping OR clock_timestamp() >= stop_at;
+    COMMIT;  -- "invalid transaction termination" here means that the CALL is inside a transaction block
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+    is_stopping := cancellation IS NOT NULL OR clock_timestamp() >= stop_at;
     SELECT NULL::bigint AS job_id, NULL::text AS stopped_by INTO job;
 
-    IF NOT is_stopping THEN
+    <<claim>>
+    DECLARE
+      name pg_catalog.text;
+    BEGIN
+      EXIT claim WHEN is_stopping;
       BEGIN
         SELECT * INTO job FROM @alkstore@.claim_next(queue, worker_id);
       EXCEPTION WHEN OTHERS THEN  -- one tenant may be the cause, so the error ends the call only if no other has a job
-        FOR name IN SELECT l.name FROM (SELECT queue UNION ALL SELECT @alkstore@.active_tenants(queue)) l (name) ORDER BY random() LOOP
+        FOR name IN
+          SELECT l.name FROM (SELECT queue UNION ALL SELECT @alkstore@.active_tenants(queue)) l (name) ORDER BY random()
+        LOOP
           CONTINUE WHEN name = queue || '/tenant=__alkstore_notices';
           BEGIN
             SELECT * INTO job FROM @alkstore@.claim_with_capacity(name, worker_id);
@@ -13384,63 +13412,127 @@ BEGIN
           RAISE;
         END IF;
       END;
-      COMMIT;  -- the attempt now counts, even if the handler ends the session
-      SET LOCAL search_path = pg_catalog, pg_temp;
-      is_idle := job.job_id IS NULL AND job.stopped_by IS DISTINCT FROM 'more';
-      busy := CASE WHEN job.job_id IS NOT NULL THEN 1 WHEN is_idle THEN 0 ELSE busy END;
-      is_stopping := is_idle AND until_idle;
-    END IF;
+      IF job.job_id IS NOT NULL THEN
+        busy := 1;
+      ELSIF job.stopped_by IS DISTINCT FROM 'more' THEN
+        busy := 0;
+        is_stopping := until_idle AND job.stopped_by IS DISTINCT FROM 'locked';
+      END IF;
+    END claim;
 
     -- A change of `busy` is reported at once, or doctor would see an idle worker beside a backlog.
-    IF is_stopping OR busy IS DISTINCT FROM reported_busy OR clock_timestamp() >= check_in_at THEN
-      PERFORM @alkstore@.check_in(
-        worker_id, queue, handlers => 1, busy => busy, done => done, retried => retried, waited => waited, took => took);
-      COMMIT;
+    <<report>>
+    DECLARE
+      max_entries CONSTANT int := 256;  -- check_in_tasks takes no more entries
+    BEGIN
+      EXIT report WHEN NOT is_stopping AND busy IS NOT DISTINCT FROM reported_busy
+        AND cardinality(attempts) < max_entries AND clock_timestamp() < reported_at + interval '10 seconds';
+      COMMIT;  -- a check-in can wait, and must not hold the claim's locks meanwhile
       SET LOCAL search_path = pg_catalog, pg_temp;
-      check_in_at := clock_timestamp() + interval '10 seconds';
+      SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+      PERFORM @alkstore@.check_in(
+        worker_id, queue, handlers => 1, busy => busy,
+        done => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'done'),
+        retried => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'retried'),
+        waited => array_agg(cardinality(array_positions(buckets.waited, n)) ORDER BY n),
+        took => array_agg(cardinality(array_positions(buckets.took, n)) ORDER BY n))
+      FROM generate_series(0, 39) n, (
+        SELECT ARRAY(SELECT width_bucket((a -> 'waited_ms')::bigint, b.starts) FROM unnest(attempts) a) AS waited,
+          ARRAY(SELECT width_bucket((a -> 'took_ms')::bigint, b.starts) FROM unnest(attempts) a) AS took
+        FROM (SELECT ARRAY(SELECT 1::bigint << generate_series(0, 38))) b (starts)) buckets;
+      -- A role that was granted single functions may lack this one.
+      IF attempts <> '{}' AND has_function_privilege('@alkstore@.check_in_tasks'::regproc, 'EXECUTE') THEN
+        PERFORM @alkstore@.check_in_tasks(queue, jsonb_agg(jsonb_build_object(
+          'task', alike.a -> 'task',
+          alike.a ->> 'outcome', alike.n,
+          'waited', jsonb_build_object(alike.a ->> 'waited_ms', alike.n),
+          'took', jsonb_build_object(alike.a ->> 'took_ms', alike.n))))
+        FROM (SELECT a, count(*) AS n FROM unnest(attempts) a GROUP BY a) alike;
+      END IF;
+      reported_at := clock_timestamp();
       reported_busy := busy;
-      done := 0;
-      retried := 0;
-      waited := empty_histogram;
-      took := empty_histogram;
-    END IF;
-    EXIT WHEN is_stopping;
+      attempts := '{}';
+    END report;
 
-    IF is_idle THEN
+    COMMIT;  -- the attempt now counts, even if the handler ends the session
+    SET LOCAL search_path = pg_catalog, pg_temp;
+    EXIT WHEN is_stopping;
+    IF job.job_id IS NULL THEN
       PERFORM pg_sleep_until(least(stop_at, CASE job.stopped_by
-        WHEN 'locked' THEN clock_timestamp() + interval '20 ms' ELSE date_trunc('second', clock_timestamp()) + interval '1 second' END));
-    ELSIF job.job_id IS NOT NULL THEN
-      -- The heartbeat locks the job, so no other worker can claim it however long the handler takes. The long lease is never
-      -- committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is already lost.
+        WHEN 'more' THEN clock_timestamp()
+        WHEN 'locked' THEN clock_timestamp() + interval '20 ms'
+        ELSE date_trunc('second', clock_timestamp()) + interval '1 second' END));
+      CONTINUE;
+    END IF;
+
+    <<run>>
+    DECLARE
+      is_acking boolean := false;
+      detail pg_catalog.text;
+      hint pg_catalog.text;
+      location pg_catalog.text;
+    BEGIN
+      -- The heartbeat locks the job, so no other worker can claim it however long the handler takes. The long lease is
+      -- never committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is lost.
       CONTINUE WHEN NOT @alkstore@.heartbeat(job.queue, job.job_id, job.attempt, extend_s => 2147483647);
       started_at := clock_timestamp();
       BEGIN
         PERFORM set_config('search_path', caller_path, true);  -- for the handler and its deferred triggers
         EXECUTE handler_call USING job.payload, job.queue;
+        is_acking := true;
         IF NOT @alkstore@.ack(job.queue, job.job_id, job.attempt) THEN
           RAISE 'the handler must not settle or cancel its own job';
         END IF;
+        is_acking := false;
         SET CONSTRAINTS ALL IMMEDIATE;  -- an error at COMMIT could not be caught
         SET LOCAL search_path = pg_catalog, pg_temp;
-        done := done + 1;
+        outcome := 'done';
       EXCEPTION WHEN OTHERS OR assert_failure OR query_canceled THEN  -- OTHERS does not include these two
+        IF SQLSTATE = '40001' AND is_acking THEN
+          RAISE;
+        ELSIF SQLSTATE = '57014' THEN  -- statement_timeout or pg_cancel_backend() must still end the call
+          cancellation := SQLERRM;
+        END IF;
         -- The server does not log an error that is caught, so this is its only record.
         GET STACKED DIAGNOSTICS detail = PG_EXCEPTION_DETAIL, hint = PG_EXCEPTION_HINT, location = PG_EXCEPTION_CONTEXT;
         PERFORM @alkstore@.retry(job.queue, job.job_id, job.attempt, concat_ws(
-          chr(10), SQLERRM, 'SQLSTATE: ' || SQLSTATE, 'DETAIL: ' || nullif(detail, ''), 'HINT: ' || nullif(hint, ''), 'CONTEXT: ' || location));
-        retried := retried + 1;
-        IF SQLSTATE = '57014' THEN  -- statement_timeout or pg_cancel_backend() must still end the call
-          cancellation := SQLERRM;
-          is_stopping := true;
-        END IF;
+          chr(10), SQLERRM, 'SQLSTATE: ' || SQLSTATE, 'DETAIL: ' || nullif(detail, ''), 'HINT: ' || nullif(hint, ''),
+          'CONTEXT: ' || location));
+        outcome := 'retried';
       END;
-      bucket := 1 + width_bucket(job.claimed_at - job.run_at, bucket_starts);
-      waited[bucket] := waited[bucket] + 1;
-      bucket := 1 + width_bucket(clock_timestamp() - started_at, bucket_starts);
-      took[bucket] := took[bucket] + 1;
+    EXCEPTION WHEN serialization_failure THEN  -- in the heartbeat, ack or retry, so the job is not to blame
+      outcome := 'released';
+    END run;
+
+    IF outcome = 'released' THEN
+      ROLLBACK;
+      SET LOCAL search_path = pg_catalog, pg_temp;
+      SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+      PERFORM @alkstore@.release(job.queue, job.job_id, job.attempt);
+      CONTINUE;
     END IF;
     COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
+
+    <<count_attempt>>
+    DECLARE
+      enabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), 'u');
+      disabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), enabled);
+      task pg_catalog.json;
+      task_name pg_catalog.text;
+    BEGIN
+      BEGIN  -- the same as _task_name (ops/job_details.sql), which only viewers may call
+        task := replace(replace(job.payload::text, repeat(chr(92), 2), enabled || '005c'), enabled, disabled)::json -> 'task';
+        task_name := CASE WHEN json_typeof(task) = 'string' THEN replace(task::text, disabled, enabled)::json #>> '{}' END;
+      EXCEPTION WHEN data_exception OR program_limit_exceeded OR feature_not_supported THEN
+        task_name := NULL;
+      END;
+      attempts := attempts || jsonb_build_object(
+        'task', left(task_name, 200),
+        'outcome', outcome,
+        'waited_ms', greatest(floor(1000 * extract(epoch FROM job.claimed_at - job.run_at)), 0),
+        'took_ms', greatest(floor(1000 * extract(epoch FROM clock_timestamp() - started_at)), 0));
+    END count_attempt;
   END LOOP;
 
   IF cancellation IS NOT NULL THEN
@@ -13484,6 +13576,7 @@ BEGIN
   END IF;
   COMMIT;  -- fails inside a transaction block, even if there is nothing to sweep
   SET LOCAL search_path = pg_catalog, pg_temp;
+  SET TRANSACTION ISOLATION LEVEL READ COMMITTED;  -- at a stricter level, a sweep fails on rows that workers change
   -- The queues are listed only once, because the listing reads all jobs.
   -- Citus cannot plan these views in one statement.
   names := ARRAY(SELECT t.queue FROM @alkstore@.queue_totals t);
@@ -13502,6 +13595,7 @@ BEGIN
       ELSE false END;
     COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
+    SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     names := CASE WHEN more THEN names[2:] || name ELSE names[2:] END;
   END LOOP;
 END $$;

@@ -256,6 +256,35 @@ def test_every_tenant_has_a_turn_before_any_has_two(admin, worker, tenants):
     assert sorted(served[tenants:]) == ["q", "q", "q/tenant=0", "q/tenant=0"]
 
 
+def test_until_idle_waits_for_another_claim_under_the_limit(admin, worker, pg_url):
+    admin.execute("SELECT alkstore.set_limit('q', 5), alkstore.enqueue_batch('q', '[1, 2, 3]')")
+    with ThreadPoolExecutor() as pool, psycopg.connect(pg_url) as other:
+        other.execute("SELECT alkstore.claim('q', 'other')")
+        running = pool.submit(worker.execute, RUN)
+        until(lambda: column(admin, "SELECT 1 FROM alkstore.workers WHERE worker_id = 'sql:q'"))
+    running.result()
+    assert column(admin, "SELECT count(*) FROM effects") == [2]
+
+
+def test_calls_share_a_queue_under_repeatable_read(admin, worker_url):
+    def work(_):
+        with connect(worker_url) as connection:
+            connection.execute("SET default_transaction_isolation = 'repeatable read'")
+            connection.execute("CALL alkstore.run_jobs('q', 'handle', 600, until_idle => true)")
+
+    admin.execute("SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 600)")
+    with ThreadPoolExecutor(3) as pool:
+        list(pool.map(work, range(3)))
+    assert column(admin, "SELECT count(*) FROM effects") == [600]
+
+
+def test_a_role_that_cannot_report_tasks_still_runs_jobs(admin, worker):
+    admin.execute(f'REVOKE ALL ON FUNCTION alkstore.check_in_tasks FROM "{worker.info.user}"')
+    enqueue(admin)
+    worker.execute(RUN)
+    assert column(admin, "SELECT sum(done) FROM alkstore.activity") == [1]
+
+
 def test_tenants_keep_their_turns_under_a_shared_limit(admin, worker):
     admin.execute("""
         SELECT alkstore.set_shared_limit('q', rate => 4, per_s => 1);
