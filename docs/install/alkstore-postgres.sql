@@ -109,14 +109,14 @@ BEGIN
           _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
           _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
           _record_attempts, _record_batches, _record_cancelled, _record_skips, _refuse_name, _refuse_write, _rejoin,
-          _rejoin_batches, _release, _release_lock, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked,
-          _revoke_defaults, _rights, _round_ms, _rows_read, _runs_until, _sample_backlog, _save_schedule, _scan_tenants,
-          _send_notices, _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_keys, _store_limit,
-          _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue,
-          _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents,
-          _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _with_key, _write_dead_job, _write_limit,
-          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
-          add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
+          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
+          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_until, _sample_backlog, _save_schedule,
+          _scan_tenants, _send_notices, _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_keys,
+          _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired,
+          _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn,
+          _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _with_key, _write_dead_job,
+          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
+          active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
           claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
           erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job,
           get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
@@ -2371,6 +2371,11 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@._base_queue(queue text) RETURNS text
 LANGUAGE sql IMMUTABLE
 AS $$ SELECT split_part(queue, '/tenant=', 1) $$;
+
+-- Returns the name under which statistics count a queue's jobs. An outbox has no tenants, whatever its name.
+CREATE OR REPLACE FUNCTION @alkstore@._reported_queue(queue text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT CASE WHEN starts_with(queue, '__alkstore_outbox_') THEN queue ELSE @alkstore@._base_queue(queue) END $$;
 
 -- Does what _put_aside (walk.sql) does, for tenants whose ready and due jobs have all expired. No worker claims from those, so every
 -- listing would read the jobs again. Up to 100 jobs are not worth a write, and one call changes at most 10,000.
@@ -8900,7 +8905,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
-  base text := @alkstore@._base_queue(@alkstore@._check_name('queue', queue));
+  base text := @alkstore@._reported_queue(@alkstore@._check_name('queue', queue));
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports @alkstore@._task_activity[] := ARRAY(
     SELECT r FROM @alkstore@._check_tasks(format('%s', tasks)) r ORDER BY r.task);
@@ -8966,7 +8971,7 @@ SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET jit = o
 AS $$
 DECLARE
   first text := base || '/tenant=';
-  bound text := base || '/tenant>';
+  bound text := CASE WHEN starts_with(base, '__alkstore_outbox_') THEN first ELSE base || '/tenant>' END;  -- an outbox has no tenants
 BEGIN
   SET LOCAL lock_timeout = '1ms';
   WITH RECURSIVE tenant (name) AS (
@@ -9147,7 +9152,7 @@ BEGIN
     seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy,
     done = a.done + excluded.done, retried = a.retried + excluded.retried, failed = a.failed + excluded.failed,
     waited = @alkstore@._add_histograms(a.waited, excluded.waited), took = @alkstore@._add_histograms(a.took, excluded.took);
-  PERFORM @alkstore@._sum_up_activity(moment), @alkstore@._sample_backlog(@alkstore@._base_queue(queue), moment);
+  PERFORM @alkstore@._sum_up_activity(moment), @alkstore@._sample_backlog(@alkstore@._reported_queue(queue), moment);
 END $$;
 COMMENT ON FUNCTION @alkstore@.check_in(text, text, bigint, bigint, bigint, bigint, bigint, bigint[], bigint[]) IS
 'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the
@@ -9945,6 +9950,7 @@ DECLARE
   names text[];  -- the next open queues
   is_final boolean := false;  -- `names` has all the queues that this call may still use
   uses_recent boolean := false;  -- `names` comes from turn.recent, so the claims do not move the position
+  ahead int;  -- how many of `names` lie between the position and the place where the call gave up on the ring
   spent text[] := ARRAY[base || '/tenant=__alkstore_notices'];  -- queues that get no further turn in this call
   visits int := 0;
   wanted bigint;
@@ -10021,8 +10027,12 @@ BEGIN
             turn.goal := turn.served;
             turn.searched_at := moment;
           END IF;
-          turn := @alkstore@._move_turn(turn, ring.last);
-          turn.recent := ARRAY(SELECT u.name FROM unnest(names) u (name) WHERE u.name <> ALL (turn.recent)) || turn.recent;
+          -- The position must not pass an open queue before its turn, because the call may end first.
+          ahead := cardinality(names);
+          IF ahead = 0 THEN
+            turn := @alkstore@._move_turn(turn, ring.last);
+          END IF;
+          turn.recent := names || ARRAY(SELECT u.name FROM unnest(turn.recent) u (name) WHERE u.name <> ALL (names));
           uses_recent := true;
           must_save := true;
         END IF;
@@ -10077,6 +10087,10 @@ BEGIN
     END IF;
     IF NOT uses_recent THEN
       turn := @alkstore@._move_turn(turn, names[last]);
+    ELSIF ahead > 0 THEN
+      turn := @alkstore@._move_turn(turn, CASE
+        WHEN last < ahead AND (job.alone OR reason IN ('capacity', 'alone', 'shared_limit')) THEN names[last] ELSE ring.last END);
+      ahead := 0;
     END IF;
     EXIT WHEN taken = n OR reason IN ('capacity', 'alone', 'shared_limit');
 
@@ -11199,16 +11213,15 @@ CREATE OR REPLACE VIEW @alkstore@.live_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
     (SELECT i.queue FROM @alkstore@._job i WHERE i.ready AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM @alkstore@._job i WHERE NOT i.ready AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM @alkstore@._job i WHERE i.expires_at IS NOT NULL AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM @alkstore@._keyed_job i WHERE i.serial_key IS NOT NULL AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM @alkstore@._batch i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1)
-    ORDER BY 1 LIMIT 1) n
+    ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,
@@ -11242,11 +11255,10 @@ CREATE OR REPLACE VIEW @alkstore@.dead_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
-    SELECT i.queue FROM @alkstore@._dead_job i WHERE i.max_attempts >= 0 AND i.queue >= s.high ORDER BY 1 LIMIT 1) n
+    SELECT i.queue FROM @alkstore@._dead_job i WHERE i.max_attempts >= 0 AND i.queue >= s.high ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.id AS job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,
@@ -11272,11 +11284,10 @@ CREATE OR REPLACE VIEW @alkstore@.finished_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
-    SELECT i.queue FROM @alkstore@._attempt i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1) n
+    SELECT i.queue FROM @alkstore@._attempt i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,
@@ -11444,13 +11455,17 @@ Example:
   SELECT queue, concurrency, slots_in_use, held_by FROM alkstore.shared_limits;';
 
 -- These views group the rows of queue_stats by base queue, and by tenant (tenants/tenants.sql).
+--
+-- An outbox has no tenants, whatever its name. Each view spells this out, because its reader would need a grant for a function.
 CREATE OR REPLACE VIEW @alkstore@.queue_totals AS
 SELECT
   s.base AS queue, sum(s.ready)::bigint AS ready, sum(s.delayed)::bigint AS delayed, sum(s.processing)::bigint AS processing,
   sum(s.lapsed)::bigint AS lapsed, sum(s.expired)::bigint AS expired, sum(s.dead)::bigint AS dead,
   min(s.oldest_ready_at) AS oldest_ready_at, sum(s.waiting)::bigint AS waiting, bool_or(s.paused AND s.queue = s.base) AS paused,
   count(*) FILTER (WHERE s.queue <> s.base) AS tenants
-FROM (SELECT q.*, split_part(q.queue, '/tenant=', 1) AS base FROM @alkstore@.queue_stats q) s
+FROM (
+  SELECT q.*, CASE WHEN starts_with(q.queue, '__alkstore_outbox_') THEN q.queue ELSE split_part(q.queue, '/tenant=', 1) END AS base
+  FROM @alkstore@.queue_stats q) s
 GROUP BY s.base;
 COMMENT ON VIEW @alkstore@.queue_totals IS
 'Counts the jobs of each queue together with those of its tenants.
@@ -11468,7 +11483,7 @@ CREATE OR REPLACE VIEW @alkstore@.tenant_stats AS
 SELECT
   split_part(s.queue, '/tenant=', 1) AS queue, substr(s.queue, strpos(s.queue, '/tenant=') + 8) AS tenant, s.queue AS tenant_queue,
   s.ready, s.delayed, s.processing, s.lapsed, s.expired, s.dead, s.oldest_ready_at, s.waiting, s.paused
-FROM @alkstore@.queue_stats s WHERE strpos(s.queue, '/tenant=') > 0;
+FROM @alkstore@.queue_stats s WHERE strpos(s.queue, '/tenant=') > 0 AND NOT starts_with(s.queue, '__alkstore_outbox_');
 COMMENT ON VIEW @alkstore@.tenant_stats IS
 'Counts the jobs of each tenant that has jobs or is paused.
 
@@ -11999,7 +12014,10 @@ SELECT
 FROM (
   SELECT d.base, d.reason, count(*) AS jobs, row_number() OVER (PARTITION BY d.base ORDER BY count(*) DESC, d.reason NULLS FIRST) AS place
   FROM (
-    SELECT split_part(j.queue, '/tenant=', 1) AS base, left(j.retry_error, 200) AS reason FROM @alkstore@._job j
+    SELECT
+      CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
+      left(j.retry_error, 200) AS reason
+    FROM @alkstore@._job j
     WHERE j.tracked AND j.released > 0 AND j.worker_id IS NULL AND (
       SELECT s.attempt = -j.attempts OR starts_with(j.retry_error, s.result_error || ';') FROM @alkstore@._status s WHERE s.job_id = j.id)) d
   GROUP BY d.base, d.reason) r
@@ -12021,7 +12039,9 @@ WITH sample AS MATERIALIZED (
   FROM (
     SELECT f.*, count(*) OVER (PARTITION BY f.base) AS total, row_number() OVER (PARTITION BY f.base ORDER BY f.failures DESC, f.id DESC) AS place
     FROM (
-      SELECT split_part(j.queue, '/tenant=', 1) AS base, j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
+      SELECT
+        CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
+        j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
       FROM @alkstore@._job j WHERE j.attempts > j.released AND (j.retry_error IS NOT NULL OR NOT j.lapsed)) f
     WHERE f.failures > 0) f
   JOIN @alkstore@._job j USING (id) WHERE f.place <= 1000
@@ -12388,7 +12408,8 @@ WITH clock AS (SELECT @alkstore@._now() AS now),
 -- One row for each queue, and a further one for each worker's valid claims and lapsed claims.
 work AS MATERIALIZED (
   SELECT
-    j.queue, split_part(j.queue, '/tenant=', 1) AS base, CASE j.condition WHEN 'lapsed' THEN j.worker_id END AS lost_worker,
+    j.queue, CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
+    CASE j.condition WHEN 'lapsed' THEN j.worker_id END AS lost_worker,
     CASE j.condition WHEN 'processing' THEN j.worker_id END AS busy_worker,
     sum(j.jobs * (j.condition IN ('ready', 'lapsed'))::int)::bigint AS claimable,
     min(j.since) FILTER (WHERE j.condition IN ('ready', 'lapsed')) AS since,
@@ -12422,11 +12443,12 @@ sharing AS (
   SELECT w.queue FROM work w
   WHERE w.base IN (SELECT h.queue FROM held h WHERE h.shared) AND w.queue <> w.base || '/tenant=__alkstore_notices'
 ),
+-- A pause applies by name, even to an outbox, and is reported under the name that must be resumed.
 backlog AS (
   SELECT
-    l.queue, l.base, l.since, l.claimable,
+    l.queue, coalesce(paused.queue, l.base) AS base, l.since, l.claimable,
     CASE
-      WHEN l.base IN (SELECT p.queue FROM @alkstore@._paused_queue p) THEN 'paused'
+      WHEN paused.queue IS NOT NULL THEN 'paused'
       WHEN l.queue IN (SELECT p.queue FROM @alkstore@._paused_queue p) THEN 'paused tenant'
       WHEN l.queue IN (TABLE sharing) THEN 'held by limit shared'
       WHEN l.queue IN (SELECT h.queue FROM held h) THEN 'held by limit'
@@ -12434,7 +12456,8 @@ backlog AS (
         OR l.base IN (SELECT w.queue FROM @alkstore@.workers w) OR l.queue IN (SELECT w.queue FROM @alkstore@.workers w) THEN 'falls behind'
       ELSE 'no worker'
     END AS state
-  FROM live l WHERE l.claimable > 0
+  FROM live l LEFT JOIN @alkstore@._paused_queue paused ON paused.queue = split_part(l.queue, '/tenant=', 1)
+  WHERE l.claimable > 0
 ),
 -- The queues that have a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have no claims.
 served AS (
@@ -12464,7 +12487,8 @@ flood AS (
 ),
 errors AS (
   SELECT
-    split_part(d.queue, '/tenant=', 1) AS queue, d.prune_at < c.now - interval '1 minute' AS is_over,
+    CASE WHEN starts_with(d.queue, '__alkstore_outbox_') THEN d.queue ELSE split_part(d.queue, '/tenant=', 1) END AS queue,
+    d.prune_at < c.now - interval '1 minute' AS is_over,
     left(split_part(d.last_error, chr(10), 1), 4000) COLLATE "C" AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM @alkstore@._dead_job d, clock c GROUP BY 1, 2, 3
 ),
@@ -12567,8 +12591,8 @@ CREATE OR REPLACE VIEW @alkstore@._doctor_claims AS
 WITH clock AS (SELECT @alkstore@._now() AS now),
 claim AS MATERIALIZED (
   SELECT
-    j.queue, split_part(j.queue, '/tenant=', 1) AS base, j.job_id, j.worker_id, j.condition, j.claimed_at, j.retry_error,
-    j.attempts - j.released AS times
+    j.queue, CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
+    j.job_id, j.worker_id, j.condition, j.claimed_at, j.retry_error, j.attempts - j.released AS times
   FROM @alkstore@.jobs j WHERE j.state = 'processing'
 )
 -- Report only the worst job of each queue. Once that job is gone, the next one appears.
@@ -12619,7 +12643,9 @@ SELECT
   CASE WHEN starts_with(o.queue, '__alkstore_outbox_') THEN 'SELECT * FROM %1$s.outbox_sweep_expired(substr(%2$s, 19));'
     ELSE 'SELECT * FROM %1$s.sweep_expired(%2$s);' END || '  -- then sweep the queue regularly' AS remedy
 FROM (
-  SELECT split_part(o.queue, '/tenant=', 1) AS queue, min(o.prune_at) AS prune_at
+  SELECT
+    CASE WHEN starts_with(o.queue, '__alkstore_outbox_') THEN o.queue ELSE split_part(o.queue, '/tenant=', 1) END AS queue,
+    min(o.prune_at) AS prune_at
   FROM (TABLE oldest UNION ALL TABLE oldest_batch UNION ALL TABLE oldest_status) o GROUP BY 1) o,
   (SELECT @alkstore@._now() AS now) clock
 WHERE o.prune_at < clock.now - interval '10 minutes';
@@ -12733,7 +12759,7 @@ CROSS JOIN (SELECT @alkstore@._now() AS now) clock
 CROSS JOIN LATERAL (
   SELECT extract(epoch FROM clock.now - f.since)::bigint AS ago,
     CASE WHEN f.finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant')
-      THEN strpos(f.subject, '/tenant=') END AS tenant_at,
+      AND NOT starts_with(f.subject, '__alkstore_outbox_') THEN strpos(f.subject, '/tenant=') END AS tenant_at,
     CASE WHEN starts_with(f.subject, '__alkstore_outbox_') THEN substr(f.subject, 19) ELSE f.subject END AS name,
     -- Invisible and control characters do not survive pasting, and $revive$ or $claims$ would end the DO block of a remedy.
     f.subject ~ ('[\u0001-\u001f\u007f-\u00a0\u00ad\u061c\u180e\u2000-\u200f\u2028-\u202f\u205f-\u206f\u3000\ufeff'

@@ -3913,7 +3913,8 @@ END;
 -- For a queue that is not a tenant's, it is the empty text, which is no queue's name.
 CREATE VIEW IF NOT EXISTS alkstore_active_tenants(queue, tenant_queue) AS
 SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
-WHERE instr(q.queue, '/tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
+WHERE instr(q.queue, '/tenant=') AND q.queue NOT GLOB '__alkstore_outbox_*'
+  AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
 
 -- Says whether a claim would find a job if the queue had no limit. next_due.sql explains the column `queues`, and the three probes
 -- correspond to its candidates.
@@ -3996,8 +3997,8 @@ SELECT q.json, q.value, iif(
   -1, (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.value)))
 FROM json_each q;
 
--- Moves the position to `name`, and ends the search if its goal was on the way. `gives_up` starts a search unless one is under way.
-CREATE VIEW IF NOT EXISTS __alkstore_move_turn(queue, name, gives_up) AS SELECT NULL, NULL, NULL WHERE 0;
+-- Moves the position to `name`, and ends the search if its goal was on the way.
+CREATE VIEW IF NOT EXISTS __alkstore_move_turn(queue, name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_move_turn_call INSTEAD OF INSERT ON __alkstore_move_turn
 WHEN NEW.name IS NOT NULL
@@ -4005,8 +4006,7 @@ BEGIN
   INSERT INTO __alkstore_turn(queue, served) SELECT NEW.queue, NEW.queue WHERE NEW.name <> NEW.queue ON CONFLICT DO NOTHING;
   UPDATE __alkstore_turn SET
     served = NEW.name,
-    goal = CASE WHEN goal IS NULL AND NEW.gives_up THEN served WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END,
-    searched_at = iif(goal IS NULL AND NEW.gives_up, (SELECT now FROM __alkstore_clock), searched_at)
+    goal = CASE WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END
   WHERE queue = NEW.queue;
 END;
 
@@ -4139,7 +4139,12 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_shares_call INSTEAD OF INSERT ON __alkstore_claim_shares
 BEGIN
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.last, 1);
+  -- Giving up starts a search, unless one is under way.
+  INSERT INTO __alkstore_turn(queue, served, goal, searched_at)
+  SELECT NEW.queue, NEW.queue, NEW.queue, (SELECT now FROM __alkstore_clock) WHERE NEW.last IS NOT NULL
+  ON CONFLICT DO UPDATE SET goal = served, searched_at = excluded.searched_at WHERE goal IS NULL;
+  -- The position must not pass an open queue before its turn, because the call may end first.
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.names = '[]', NEW.last, NULL));
   -- This reason stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
     WHEN NEW.wanted <= 0 THEN 'shared_limit'
@@ -4148,7 +4153,12 @@ BEGIN
   -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
   INSERT INTO __alkstore_claim_share
   SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, value, key, NEW.wanted / k + (key < NEW.wanted % k),
-    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL
+    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL,
+    CASE
+      WHEN NEW.recent IS NULL THEN iif(k = NEW.most OR key <= (NEW.wanted - 1) % k, value, NULL)
+      WHEN key + 1 < json_array_length(NEW.names) THEN value
+      WHEN key + 1 = json_array_length(NEW.names) THEN NEW.last
+    END
   FROM (
     SELECT json_group_array(value) AS names, count(*) AS k FROM (
       SELECT value FROM json_each(NEW.names)
@@ -4157,8 +4167,8 @@ BEGIN
       LIMIT max(NEW.most, 0))), json_each(names);
 END;
 
-CREATE VIEW IF NOT EXISTS __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent, moves_to) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_share_call INSTEAD OF INSERT ON __alkstore_claim_share
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
@@ -4182,7 +4192,7 @@ BEGIN
     recent = json_insert((SELECT json_group_array(value) FROM json_each(recent) WHERE value <> NEW.name), '$[#]', NEW.name)
   WHERE queue = NEW.queue AND (NEW.uses_recent OR goal IS NOT NULL) AND (NEW.ends_turn OR NOT instr(recent, json_quote(NEW.name)));
   UPDATE __alkstore_turn SET recent = '[]', goal = NULL, searched_at = NULL WHERE queue = NEW.queue AND json_array_length(recent) > 64;
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.ends_turn AND NOT NEW.uses_recent, NEW.name, NULL), 0);
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.moves_to);
 END;
 
 
@@ -5453,7 +5463,8 @@ SELECT queue, sampled_at, ready, capped FROM __alkstore_backlog_sample;
 -- Samples a base queue, unless these five minutes have a sample. The count reads only indexes, because the rows contain payloads and
 -- the write lock is held. Only the first 2,000 rows are read, to subtract the jobs that have expired or whose lease has expired.
 -- Deleting the queue's oldest sample keeps up with any number of queues. check_in.sql covers those that no longer check in.
-CREATE VIEW IF NOT EXISTS __alkstore_sample_backlog(queue, now) AS SELECT NULL, NULL WHERE 0;
+-- `bound` is above the names of the tenants. It is NULL for an outbox, which has none.
+CREATE VIEW IF NOT EXISTS __alkstore_sample_backlog(queue, bound, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_sample_backlog_call INSTEAD OF INSERT ON __alkstore_sample_backlog
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.now / 300 * 300)
@@ -5464,13 +5475,13 @@ BEGIN
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
       UNION ALL
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
       UNION ALL
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
       WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
       UNION ALL
       SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
       LIMIT 2000) head
       WHERE (SELECT j.claim_expires_at IS NOT NULL OR j.expires_at < NEW.now FROM __alkstore_job_2 j WHERE j.id = head.id)),
     count(*) = 250000
@@ -5478,13 +5489,13 @@ BEGIN
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
     UNION ALL
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
     UNION ALL
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
     WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
     UNION ALL
     SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
     LIMIT 250000);
   DELETE FROM __alkstore_backlog_sample
   WHERE queue = NEW.queue AND sampled_at < NEW.now - 691200
@@ -5528,7 +5539,9 @@ BEGIN
   INSERT INTO __alkstore_check_task SELECT value FROM json_each(NEW.tasks);
   INSERT INTO __alkstore_merge_tasks VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
   INSERT INTO __alkstore_record_tasks
-  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), NEW.tasks);
+  VALUES (
+    iif(NEW.queue GLOB '__alkstore_outbox_*', NEW.queue, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)),
+    NEW.tasks);
 END;
 
 -- Raises AK003 unless the JSON object `entry` is a valid element of `tasks`. A lone surrogate would be stored as invalid UTF-8, which
@@ -5701,8 +5714,10 @@ BEGIN
   INSERT INTO __alkstore_check_histogram VALUES (coalesce(NEW.took, '[]'));
 
   INSERT INTO __alkstore_prune_check_ins VALUES ((SELECT now FROM __alkstore_clock));
-  INSERT INTO __alkstore_sample_backlog
-  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog(queue, bound, now)
+  SELECT iif(is_outbox, NEW.queue, base), iif(is_outbox, NULL, base || '/tenant>'), (SELECT now FROM __alkstore_clock)
+  FROM (
+    SELECT NEW.queue GLOB '__alkstore_outbox_*' AS is_outbox, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1) AS base);
 
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   VALUES (
@@ -6577,7 +6592,8 @@ WITH RECURSIVE bound(low, high) AS (
   UNION ALL
   SELECT high, (
     SELECT max(name || char(1), iif(
-      instr(name, '/tenant='), substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
+      instr(name, '/tenant=') AND name NOT GLOB '__alkstore_outbox_*',
+      substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
     FROM (
       SELECT min(queue) AS name FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue >= high
       UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue >= high
@@ -6809,7 +6825,9 @@ SELECT
   base AS queue, sum(ready) AS ready, sum(delayed) AS delayed, sum(processing) AS processing, sum(lapsed) AS lapsed,
   sum(expired) AS expired, sum(dead) AS dead, min(oldest_ready_at) AS oldest_ready_at, sum(waiting) AS waiting,
   max(paused AND queue = base) AS paused, sum(queue <> base) AS tenants
-FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_queue_stats)
+FROM (
+  SELECT *, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base
+  FROM alkstore_queue_stats)
 GROUP BY base;
 
 -- alkstore_tenant_stats: Counts the jobs of each tenant that has jobs or is paused.
@@ -6824,7 +6842,7 @@ CREATE VIEW IF NOT EXISTS alkstore_tenant_stats AS
 SELECT
   substr(s.queue, 1, instr(s.queue, '/tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, '/tenant=') + 8) AS tenant,
   s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
-FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=');
+FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=') AND s.queue NOT GLOB '__alkstore_outbox_*';
 
 -- alkstore_schedules: Lists the schedules.
 --
@@ -7269,7 +7287,8 @@ WHERE (kind.key, name.value) NOT IN (
 -- LIMIT -1 prevents flattening, which would compute the condition again for each use.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_job_groups AS
 SELECT
-  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+  queue, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+  condition, worker_id, count(*) AS jobs, job_id,
   min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
   iif(lapsed AND nullif(retry_error, (SELECT result_error FROM __alkstore_status WHERE id = job_id)) IS NULL
     AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
@@ -7287,7 +7306,8 @@ FROM (
 GROUP BY queue, condition, worker_id, silent
 UNION ALL
 SELECT
-  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+  queue, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)),
+  condition, NULL, count(*), id, min(since), NULL
 FROM (
   SELECT
     queue, id, iif(expires_at < now, expires_at, max(run_at, created_at)) AS since,
@@ -7307,6 +7327,7 @@ GROUP BY queue, condition;
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
+--   A pause applies by name, even to an outbox, and is reported under the name that must be resumed.
 -- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 -- - `has_idle` is NULL for a queue without a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have
 --   no claims.
@@ -7336,9 +7357,9 @@ command AS NOT MATERIALIZED (
 ),
 backlog AS (
   SELECT
-    queue, base, since, jobs,
+    queue, coalesce(paused, base) AS base, since, jobs,
     CASE
-      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN paused IS NOT NULL THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
       WHEN is_sharing THEN 'held by limit shared'
       WHEN is_held THEN 'held by limit'
@@ -7346,7 +7367,9 @@ backlog AS (
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS state
-  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+  FROM marked_work
+  LEFT JOIN (SELECT queue AS paused FROM __alkstore_paused_queue) ON paused = substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)
+  WHERE condition IN ('ready', 'lapsed')
 ),
 flood AS (
   SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
@@ -7467,7 +7490,8 @@ CREATE VIEW IF NOT EXISTS __alkstore_doctor_dead_jobs(severity, finding, subject
 WITH
 errors AS (
   SELECT
-    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    iif(d.queue GLOB '__alkstore_outbox_*', d.queue, substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1)) AS queue,
+    coalesce(d.prune_at < c.now - 60, false) AS is_over,
     substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
@@ -7499,7 +7523,10 @@ SELECT 'warning', 'unrunnable jobs', base, NULL,
 FROM (
   SELECT *, count(*) AS n, row_number() OVER (PARTITION BY base ORDER BY count(*) DESC, reason) AS place
   FROM (
-    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, substr(retry_error, 1, 200) AS reason FROM __alkstore_job_2 j
+    SELECT
+      iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+      substr(retry_error, 1, 200) AS reason
+    FROM __alkstore_job_2 j
     WHERE released AND worker_id IS NULL AND (
       SELECT result_attempt = -j.attempts OR instr(retry_error, result_error || ';') = 1 FROM __alkstore_status WHERE id = j.id))
   GROUP BY 1, 2)
@@ -7530,7 +7557,9 @@ SELECT
   'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
   '<sweep>  -- then sweep the queue regularly'
 FROM (
-  SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+  SELECT
+    iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS queue,
+    min(since) AS since
   FROM (
     SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
     FROM recorded r
@@ -7678,7 +7707,9 @@ WITH sample AS MATERIALIZED (
   FROM (
     SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
     FROM (
-      SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
+      SELECT
+        iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+        id, attempts - released - (worker_id IS NOT NULL) AS failures
       FROM __alkstore_job_2
       WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
@@ -7779,8 +7810,8 @@ marked AS MATERIALIZED (
     severity, finding, subject, since, detail,
     replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
       || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
-    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
-      instr(subject, '/tenant='), 0) AS tenant_at
+    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant')
+      AND subject NOT GLOB '__alkstore_outbox_*', instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 shown AS (

@@ -1730,6 +1730,7 @@ DECLARE
   names text[];  -- the next open queues
   is_final boolean := false;  -- `names` has all the queues that this call may still use
   uses_recent boolean := false;  -- `names` comes from turn.recent, so the claims do not move the position
+  ahead int;  -- how many of `names` lie between the position and the place where the call gave up on the ring
   spent text[] := ARRAY[base || '/tenant=__alkstore_notices'];  -- queues that get no further turn in this call
   visits int := 0;
   wanted bigint;
@@ -1806,8 +1807,12 @@ BEGIN
             turn.goal := turn.served;
             turn.searched_at := moment;
           END IF;
-          turn := alkstore._move_turn(turn, ring.last);
-          turn.recent := ARRAY(SELECT u.name FROM unnest(names) u (name) WHERE u.name <> ALL (turn.recent)) || turn.recent;
+          -- The position must not pass an open queue before its turn, because the call may end first.
+          ahead := cardinality(names);
+          IF ahead = 0 THEN
+            turn := alkstore._move_turn(turn, ring.last);
+          END IF;
+          turn.recent := names || ARRAY(SELECT u.name FROM unnest(turn.recent) u (name) WHERE u.name <> ALL (names));
           uses_recent := true;
           must_save := true;
         END IF;
@@ -1862,6 +1867,10 @@ BEGIN
     END IF;
     IF NOT uses_recent THEN
       turn := alkstore._move_turn(turn, names[last]);
+    ELSIF ahead > 0 THEN
+      turn := alkstore._move_turn(turn, CASE
+        WHEN last < ahead AND (job.alone OR reason IN ('capacity', 'alone', 'shared_limit')) THEN names[last] ELSE ring.last END);
+      ahead := 0;
     END IF;
     EXIT WHEN taken = n OR reason IN ('capacity', 'alone', 'shared_limit');
 
@@ -1918,7 +1927,7 @@ CREATE FUNCTION alkstore._count_backlog(base text, moment timestamp with time zo
     AS $$
 DECLARE
   first text := base || '/tenant=';
-  bound text := base || '/tenant>';
+  bound text := CASE WHEN starts_with(base, '__alkstore_outbox_') THEN first ELSE base || '/tenant>' END;  -- an outbox has no tenants
 BEGIN
   SET LOCAL lock_timeout = '1ms';
   WITH RECURSIVE tenant (name) AS (
@@ -4348,6 +4357,10 @@ BEGIN
   RETURN FOUND;
 END $$;
 
+CREATE FUNCTION alkstore._reported_queue(queue text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT CASE WHEN starts_with(queue, '__alkstore_outbox_') THEN queue ELSE alkstore._base_queue(queue) END $$;
+
 CREATE FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -6302,7 +6315,7 @@ BEGIN
     seen_at = excluded.seen_at, handlers = excluded.handlers, busy = excluded.busy,
     done = a.done + excluded.done, retried = a.retried + excluded.retried, failed = a.failed + excluded.failed,
     waited = alkstore._add_histograms(a.waited, excluded.waited), took = alkstore._add_histograms(a.took, excluded.took);
-  PERFORM alkstore._sum_up_activity(moment), alkstore._sample_backlog(alkstore._base_queue(queue), moment);
+  PERFORM alkstore._sum_up_activity(moment), alkstore._sample_backlog(alkstore._reported_queue(queue), moment);
 END $$;
 
 COMMENT ON FUNCTION alkstore.check_in(worker_id text, queue text, handlers bigint, busy bigint, done bigint, retried bigint, failed bigint, waited bigint[], took bigint[]) IS 'Reports a worker''s status for the `workers` and `activity` views. Call it every 10 seconds for each queue that the
@@ -6328,7 +6341,7 @@ CREATE FUNCTION alkstore.check_in_tasks(queue text, tasks anycompatible) RETURNS
     SET jit TO 'off'
     AS $$
 DECLARE
-  base text := alkstore._base_queue(alkstore._check_name('queue', queue));
+  base text := alkstore._reported_queue(alkstore._check_name('queue', queue));
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports alkstore._task_activity[] := ARRAY(
     SELECT r FROM alkstore._check_tasks(format('%s', tasks)) r ORDER BY r.task);
@@ -10171,7 +10184,10 @@ CREATE VIEW alkstore._doctor_claims AS
          SELECT alkstore._now() AS now
         ), claim AS MATERIALIZED (
          SELECT queue,
-            split_part(queue, '/tenant='::text, 1) AS base,
+                CASE
+                    WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                    ELSE split_part(queue, '/tenant='::text, 1)
+                END AS base,
             job_id,
             worker_id,
             condition,
@@ -10235,7 +10251,11 @@ CREATE VIEW alkstore._doctor_declined AS
             reason,
             count(*) AS jobs,
             row_number() OVER (PARTITION BY base ORDER BY (count(*)) DESC, reason NULLS FIRST) AS place
-           FROM ( SELECT split_part(queue, '/tenant='::text, 1) AS base,
+           FROM ( SELECT
+                        CASE
+                            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                            ELSE split_part(queue, '/tenant='::text, 1)
+                        END AS base,
                     "left"(retry_error, 200) AS reason
                    FROM alkstore._job j
                   WHERE (tracked AND (released > 0) AND (worker_id IS NULL) AND ( SELECT ((attempt = (- attempts)) OR starts_with(retry_error, (result_error || ';'::text)))
@@ -10257,7 +10277,11 @@ CREATE VIEW alkstore._doctor_failing AS
                     f_2.failures,
                     count(*) OVER (PARTITION BY f_2.base) AS total,
                     row_number() OVER (PARTITION BY f_2.base ORDER BY f_2.failures DESC, f_2.id DESC) AS place
-                   FROM ( SELECT split_part(j_1.queue, '/tenant='::text, 1) AS base,
+                   FROM ( SELECT
+                                CASE
+                                    WHEN starts_with(j_1.queue, '__alkstore_outbox_'::text) THEN j_1.queue
+                                    ELSE split_part(j_1.queue, '/tenant='::text, 1)
+                                END AS base,
                             j_1.id,
                             ((j_1.attempts - j_1.released) - ((j_1.worker_id IS NOT NULL))::integer) AS failures
                            FROM alkstore._job j_1
@@ -10398,7 +10422,11 @@ CREATE VIEW alkstore._doctor_history AS
             WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN 'SELECT * FROM %1$outbox_sweep_expired(substr(%2$s, 19));'::text
             ELSE 'SELECT * FROM %1$sweep_expired(%2$s);'::text
         END || '  -- then sweep the queue regularly'::text) AS remedy
-   FROM ( SELECT split_part(o_1.queue, '/tenant='::text, 1) AS queue,
+   FROM ( SELECT
+                CASE
+                    WHEN starts_with(o_1.queue, '__alkstore_outbox_'::text) THEN o_1.queue
+                    ELSE split_part(o_1.queue, '/tenant='::text, 1)
+                END AS queue,
             min(o_1.prune_at) AS prune_at
            FROM ( SELECT oldest.queue,
                     oldest.prune_at
@@ -10411,14 +10439,18 @@ CREATE VIEW alkstore._doctor_history AS
                  SELECT oldest_status.queue,
                     oldest_status.prune_at
                    FROM oldest_status) o_1
-          GROUP BY (split_part(o_1.queue, '/tenant='::text, 1))) o,
+          GROUP BY
+                CASE
+                    WHEN starts_with(o_1.queue, '__alkstore_outbox_'::text) THEN o_1.queue
+                    ELSE split_part(o_1.queue, '/tenant='::text, 1)
+                END) o,
     ( SELECT alkstore._now() AS now) clock
   WHERE (prune_at < (clock.now - '00:10:00'::interval));
 
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_idempotency_key","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity","_turn"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_idempotency_key_pkey","_idempotency_key_prune","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey","_turn_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_failing","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_retry","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_keys","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_claim_shares","_claim_turns","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_expired_keys","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_keys","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_lane_key","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_may_prefetch_slots","_merge_task_activity","_move_to","_move_turn","_needs_write","_next_planned","_next_turns","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_queues","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_promote_tenants","_prune_backlog_samples","_prune_inherited_limits","_prune_keys","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_keys","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_jobs","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_next","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","enqueue_once","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_idempotency_key","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity","_turn"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_idempotency_key_pkey","_idempotency_key_prune","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey","_turn_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_failing","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_retry","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_keys","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_claim_shares","_claim_turns","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_expired_keys","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_keys","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_lane_key","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_may_prefetch_slots","_merge_task_activity","_move_to","_move_turn","_needs_write","_next_planned","_next_turns","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_queues","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_promote_tenants","_prune_backlog_samples","_prune_inherited_limits","_prune_keys","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_reported_queue","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_keys","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_jobs","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_next","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","enqueue_once","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -10961,7 +10993,10 @@ CREATE VIEW alkstore.queue_totals AS
             oldest_ready_at,
             waiting,
             paused,
-            split_part(queue, '/tenant='::text, 1) AS base
+                CASE
+                    WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                    ELSE split_part(queue, '/tenant='::text, 1)
+                END AS base
            FROM alkstore.queue_stats q) s
   GROUP BY base;
 
@@ -11122,7 +11157,10 @@ CREATE VIEW alkstore._doctor_queues AS
          SELECT alkstore._now() AS now
         ), work AS MATERIALIZED (
          SELECT queue,
-            split_part(queue, '/tenant='::text, 1) AS base,
+                CASE
+                    WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                    ELSE split_part(queue, '/tenant='::text, 1)
+                END AS base,
                 CASE condition
                     WHEN 'lapsed'::text THEN worker_id
                     ELSE NULL::text
@@ -11195,12 +11233,11 @@ CREATE VIEW alkstore._doctor_queues AS
                   WHERE shared)) AND (queue <> (base || '/tenant=__alkstore_notices'::text)))
         ), backlog AS (
          SELECT queue,
-            base,
+            COALESCE(paused.queue, base) AS base,
             since,
             claimable,
                 CASE
-                    WHEN (base IN ( SELECT queue
-                       FROM alkstore._paused_queue p)) THEN 'paused'::text
+                    WHEN (paused.queue IS NOT NULL) THEN 'paused'::text
                     WHEN (queue IN ( SELECT queue
                        FROM alkstore._paused_queue p)) THEN 'paused tenant'::text
                     WHEN (queue IN ( SELECT sharing.queue
@@ -11214,7 +11251,8 @@ CREATE VIEW alkstore._doctor_queues AS
                        FROM alkstore.workers w))) THEN 'falls behind'::text
                     ELSE 'no worker'::text
                 END AS state
-           FROM live l
+           FROM (live l
+             LEFT JOIN alkstore._paused_queue paused ON ((paused.queue = split_part(queue, '/tenant='::text, 1))))
           WHERE (claimable > (0)::numeric)
         ), served AS (
          SELECT queue,
@@ -11271,14 +11309,22 @@ CREATE VIEW alkstore._doctor_queues AS
             clock c
           WHERE ((finding = 'falls behind'::text) AND ((queue <> base) AND (queue <> (base || '/tenant=__alkstore_notices'::text))) AND (claimable >= GREATEST((100)::numeric, (0.75 * claimable))) AND (since < (now - '00:05:00'::interval)))
         ), errors AS (
-         SELECT split_part(queue, '/tenant='::text, 1) AS queue,
+         SELECT
+                CASE
+                    WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                    ELSE split_part(queue, '/tenant='::text, 1)
+                END AS queue,
             (prune_at < (now - '00:01:00'::interval)) AS is_over,
             ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C") AS line,
             count(*) AS jobs,
             max(id) AS job_id
            FROM alkstore._dead_job d,
             clock c
-          GROUP BY (split_part(queue, '/tenant='::text, 1)), (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
+          GROUP BY
+                CASE
+                    WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                    ELSE split_part(queue, '/tenant='::text, 1)
+                END, (prune_at < (now - '00:01:00'::interval)), ("left"(split_part(last_error, chr(10), 1), 4000) COLLATE "C")
         ), dead AS MATERIALIZED (
          SELECT queue,
             is_over,
@@ -12220,11 +12266,11 @@ CREATE VIEW alkstore.dead_job_details AS
             ('' COLLATE "C") AS "?column?",
             ('' COLLATE "C") AS "?column?"
         UNION ALL
-         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+         SELECT base,
             queue,
-            (split_part(queue, '/tenant='::text, 1) ||
+            (base ||
                 CASE
-                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    WHEN (queue <> base) THEN '/tenant>'::text
                     ELSE chr(1)
                 END)
            FROM span s_1,
@@ -12232,7 +12278,12 @@ CREATE VIEW alkstore.dead_job_details AS
                    FROM alkstore._dead_job i
                   WHERE ((max_attempts >= 0) AND (queue >= s_1.high))
                   ORDER BY queue
-                 LIMIT 1) n
+                 LIMIT 1) n,
+            LATERAL ( SELECT
+                        CASE
+                            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                            ELSE split_part(queue, '/tenant='::text, 1)
+                        END AS split_part) b(base)
         )
  SELECT id AS job_id,
     base AS queue,
@@ -12392,7 +12443,7 @@ CREATE VIEW alkstore.doctor AS
      CROSS JOIN ( SELECT alkstore._now() AS now) clock)
      CROSS JOIN LATERAL ( SELECT (EXTRACT(epoch FROM (clock.now - since)))::bigint AS ago,
                 CASE
-                    WHEN (finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text, 'unfinished cancel'::text, 'flooding tenant'::text])) THEN strpos(subject, '/tenant='::text)
+                    WHEN ((finding = ANY (ARRAY['held by limit'::text, 'paused'::text, 'deadly job'::text, 'long job'::text, 'long batch'::text, 'unfinished cancel'::text, 'flooding tenant'::text])) AND (NOT starts_with(subject, '__alkstore_outbox_'::text))) THEN strpos(subject, '/tenant='::text)
                     ELSE NULL::integer
                 END AS tenant_at,
                 CASE
@@ -12424,11 +12475,11 @@ CREATE VIEW alkstore.finished_job_details AS
             ('' COLLATE "C") AS "?column?",
             ('' COLLATE "C") AS "?column?"
         UNION ALL
-         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+         SELECT base,
             queue,
-            (split_part(queue, '/tenant='::text, 1) ||
+            (base ||
                 CASE
-                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    WHEN (queue <> base) THEN '/tenant>'::text
                     ELSE chr(1)
                 END)
            FROM span s_1,
@@ -12436,7 +12487,12 @@ CREATE VIEW alkstore.finished_job_details AS
                    FROM alkstore._attempt i
                   WHERE (queue >= s_1.high)
                   ORDER BY queue
-                 LIMIT 1) n
+                 LIMIT 1) n,
+            LATERAL ( SELECT
+                        CASE
+                            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                            ELSE split_part(queue, '/tenant='::text, 1)
+                        END AS split_part) b(base)
         )
  SELECT job_id,
     base AS queue,
@@ -12488,11 +12544,11 @@ CREATE VIEW alkstore.live_job_details AS
             ('' COLLATE "C") AS "?column?",
             ('' COLLATE "C") AS "?column?"
         UNION ALL
-         SELECT split_part(queue, '/tenant='::text, 1) AS split_part,
+         SELECT base,
             queue,
-            (split_part(queue, '/tenant='::text, 1) ||
+            (base ||
                 CASE
-                    WHEN (strpos(queue, '/tenant='::text) > 0) THEN '/tenant>'::text
+                    WHEN (queue <> base) THEN '/tenant>'::text
                     ELSE chr(1)
                 END)
            FROM span s_1,
@@ -12526,7 +12582,12 @@ CREATE VIEW alkstore.live_job_details AS
                   ORDER BY queue
                  LIMIT 1)
           ORDER BY 1
-         LIMIT 1) n
+         LIMIT 1) n,
+            LATERAL ( SELECT
+                        CASE
+                            WHEN starts_with(queue, '__alkstore_outbox_'::text) THEN queue
+                            ELSE split_part(queue, '/tenant='::text, 1)
+                        END AS split_part) b(base)
         )
  SELECT job_id,
     base AS queue,
@@ -12836,7 +12897,7 @@ CREATE VIEW alkstore.tenant_stats AS
     waiting,
     paused
    FROM alkstore.queue_stats s
-  WHERE (strpos(queue, '/tenant='::text) > 0);
+  WHERE ((strpos(queue, '/tenant='::text) > 0) AND (NOT starts_with(queue, '__alkstore_outbox_'::text)));
 
 COMMENT ON VIEW alkstore.tenant_stats IS 'Counts the jobs of each tenant that has jobs or is paused.
 
@@ -13366,6 +13427,8 @@ REVOKE ALL ON FUNCTION alkstore._rejoin_batches(revived bigint, attempts bigint)
 REVOKE ALL ON FUNCTION alkstore._release(queue text, job_id bigint, attempt bigint, delay_s bigint, valid_at timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._release_lock(name text, owner text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._reported_queue(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._request_lock_pruning(moment timestamp with time zone) FROM PUBLIC;
 

@@ -2364,7 +2364,8 @@ END;
 
 CREATE VIEW alkstore_active_tenants(queue, tenant_queue) AS
 SELECT substr(q.queue, 1, instr(q.queue, '/tenant=') - 1), q.queue FROM __alkstore_queues q
-WHERE instr(q.queue, '/tenant=') AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
+WHERE instr(q.queue, '/tenant=') AND q.queue NOT GLOB '__alkstore_outbox_*'
+  AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.queue));
 
 CREATE VIEW __alkstore_backlog_of(queues, has_backlog) AS
 SELECT e.json,
@@ -2433,7 +2434,7 @@ SELECT q.json, q.value, iif(
   -1, (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.value)))
 FROM json_each q;
 
-CREATE VIEW __alkstore_move_turn(queue, name, gives_up) AS SELECT NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_move_turn(queue, name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_move_turn_call INSTEAD OF INSERT ON __alkstore_move_turn
 WHEN NEW.name IS NOT NULL
@@ -2441,8 +2442,7 @@ BEGIN
   INSERT INTO __alkstore_turn(queue, served) SELECT NEW.queue, NEW.queue WHERE NEW.name <> NEW.queue ON CONFLICT DO NOTHING;
   UPDATE __alkstore_turn SET
     served = NEW.name,
-    goal = CASE WHEN goal IS NULL AND NEW.gives_up THEN served WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END,
-    searched_at = iif(goal IS NULL AND NEW.gives_up, (SELECT now FROM __alkstore_clock), searched_at)
+    goal = CASE WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END
   WHERE queue = NEW.queue;
 END;
 
@@ -2544,7 +2544,12 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER __alkstore_claim_shares_call INSTEAD OF INSERT ON __alkstore_claim_shares
 BEGIN
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.last, 1);
+  -- Giving up starts a search, unless one is under way.
+  INSERT INTO __alkstore_turn(queue, served, goal, searched_at)
+  SELECT NEW.queue, NEW.queue, NEW.queue, (SELECT now FROM __alkstore_clock) WHERE NEW.last IS NOT NULL
+  ON CONFLICT DO UPDATE SET goal = served, searched_at = excluded.searched_at WHERE goal IS NULL;
+  -- The position must not pass an open queue before its turn, because the call may end first.
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.names = '[]', NEW.last, NULL));
   -- This reason stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
     WHEN NEW.wanted <= 0 THEN 'shared_limit'
@@ -2553,7 +2558,12 @@ BEGIN
   -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
   INSERT INTO __alkstore_claim_share
   SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, value, key, NEW.wanted / k + (key < NEW.wanted % k),
-    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL
+    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL,
+    CASE
+      WHEN NEW.recent IS NULL THEN iif(k = NEW.most OR key <= (NEW.wanted - 1) % k, value, NULL)
+      WHEN key + 1 < json_array_length(NEW.names) THEN value
+      WHEN key + 1 = json_array_length(NEW.names) THEN NEW.last
+    END
   FROM (
     SELECT json_group_array(value) AS names, count(*) AS k FROM (
       SELECT value FROM json_each(NEW.names)
@@ -2562,8 +2572,8 @@ BEGIN
       LIMIT max(NEW.most, 0))), json_each(names);
 END;
 
-CREATE VIEW __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent) AS
-SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent, moves_to) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_claim_share_call INSTEAD OF INSERT ON __alkstore_claim_share
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
@@ -2587,7 +2597,7 @@ BEGIN
     recent = json_insert((SELECT json_group_array(value) FROM json_each(recent) WHERE value <> NEW.name), '$[#]', NEW.name)
   WHERE queue = NEW.queue AND (NEW.uses_recent OR goal IS NOT NULL) AND (NEW.ends_turn OR NOT instr(recent, json_quote(NEW.name)));
   UPDATE __alkstore_turn SET recent = '[]', goal = NULL, searched_at = NULL WHERE queue = NEW.queue AND json_array_length(recent) > 64;
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.ends_turn AND NOT NEW.uses_recent, NEW.name, NULL), 0);
+  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.moves_to);
 END;
 
 CREATE TABLE __alkstore_lock (
@@ -3441,7 +3451,7 @@ CREATE INDEX __alkstore_backlog_sample_age ON __alkstore_backlog_sample (sampled
 CREATE VIEW alkstore_backlog_history AS
 SELECT queue, sampled_at, ready, capped FROM __alkstore_backlog_sample;
 
-CREATE VIEW __alkstore_sample_backlog(queue, now) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW __alkstore_sample_backlog(queue, bound, now) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_sample_backlog_call INSTEAD OF INSERT ON __alkstore_sample_backlog
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.now / 300 * 300)
@@ -3452,13 +3462,13 @@ BEGIN
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
       UNION ALL
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
       UNION ALL
       SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
       WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
       UNION ALL
       SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
       LIMIT 2000) head
       WHERE (SELECT j.claim_expires_at IS NOT NULL OR j.expires_at < NEW.now FROM __alkstore_job_2 j WHERE j.id = head.id)),
     count(*) = 250000
@@ -3466,13 +3476,13 @@ BEGIN
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
     UNION ALL
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
     UNION ALL
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
     WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
     UNION ALL
     SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>'
+    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
     LIMIT 250000);
   DELETE FROM __alkstore_backlog_sample
   WHERE queue = NEW.queue AND sampled_at < NEW.now - 691200
@@ -3500,7 +3510,9 @@ BEGIN
   INSERT INTO __alkstore_check_task SELECT value FROM json_each(NEW.tasks);
   INSERT INTO __alkstore_merge_tasks VALUES ((SELECT now FROM __alkstore_clock), 100 + json_array_length(NEW.tasks));
   INSERT INTO __alkstore_record_tasks
-  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), NEW.tasks);
+  VALUES (
+    iif(NEW.queue GLOB '__alkstore_outbox_*', NEW.queue, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)),
+    NEW.tasks);
 END;
 
 CREATE VIEW __alkstore_check_task(entry) AS SELECT NULL WHERE 0;
@@ -3643,8 +3655,10 @@ BEGIN
   INSERT INTO __alkstore_check_histogram VALUES (coalesce(NEW.took, '[]'));
 
   INSERT INTO __alkstore_prune_check_ins VALUES ((SELECT now FROM __alkstore_clock));
-  INSERT INTO __alkstore_sample_backlog
-  VALUES (substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1), (SELECT now FROM __alkstore_clock));
+  INSERT INTO __alkstore_sample_backlog(queue, bound, now)
+  SELECT iif(is_outbox, NEW.queue, base), iif(is_outbox, NULL, base || '/tenant>'), (SELECT now FROM __alkstore_clock)
+  FROM (
+    SELECT NEW.queue GLOB '__alkstore_outbox_*' AS is_outbox, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1) AS base);
 
   INSERT INTO __alkstore_add_activity(minute, queue, workers, done, retried, failed, waited, took)
   VALUES (
@@ -4263,7 +4277,8 @@ WITH RECURSIVE bound(low, high) AS (
   UNION ALL
   SELECT high, (
     SELECT max(name || char(1), iif(
-      instr(name, '/tenant='), substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
+      instr(name, '/tenant=') AND name NOT GLOB '__alkstore_outbox_*',
+      substr(CAST(name AS BLOB), 1, instr(CAST(name AS BLOB), CAST('/tenant=' AS BLOB)) - 1) || '/tenant>', ''))
     FROM (
       SELECT min(queue) AS name FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue >= high
       UNION ALL SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue >= high
@@ -4402,14 +4417,16 @@ SELECT
   base AS queue, sum(ready) AS ready, sum(delayed) AS delayed, sum(processing) AS processing, sum(lapsed) AS lapsed,
   sum(expired) AS expired, sum(dead) AS dead, min(oldest_ready_at) AS oldest_ready_at, sum(waiting) AS waiting,
   max(paused AND queue = base) AS paused, sum(queue <> base) AS tenants
-FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_queue_stats)
+FROM (
+  SELECT *, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base
+  FROM alkstore_queue_stats)
 GROUP BY base;
 
 CREATE VIEW alkstore_tenant_stats AS
 SELECT
   substr(s.queue, 1, instr(s.queue, '/tenant=') - 1) AS queue, substr(s.queue, instr(s.queue, '/tenant=') + 8) AS tenant,
   s.queue AS tenant_queue, ready, delayed, processing, lapsed, expired, dead, oldest_ready_at, waiting, paused
-FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=');
+FROM alkstore_queue_stats s WHERE instr(s.queue, '/tenant=') AND s.queue NOT GLOB '__alkstore_outbox_*';
 
 CREATE VIEW alkstore_schedules AS
 SELECT name, spec, queue, payload, priority, max_attempts, expires_s, next_run_at, last_error, created_at, unique_key, serial_key
@@ -4719,7 +4736,8 @@ WHERE (kind.key, name.value) NOT IN (
 
 CREATE VIEW __alkstore_doctor_job_groups AS
 SELECT
-  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, condition, worker_id, count(*) AS jobs, job_id,
+  queue, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+  condition, worker_id, count(*) AS jobs, job_id,
   min(CASE condition WHEN 'processing' THEN claimed_at WHEN 'lapsed' THEN claim_expires_at ELSE expires_at END) AS since,
   iif(lapsed AND nullif(retry_error, (SELECT result_error FROM __alkstore_status WHERE id = job_id)) IS NULL
     AND claims > CASE condition WHEN 'lapsed' THEN 1 WHEN 'processing' THEN 2 END, claims, NULL) AS silent
@@ -4737,7 +4755,8 @@ FROM (
 GROUP BY queue, condition, worker_id, silent
 UNION ALL
 SELECT
-  queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1), condition, NULL, count(*), id, min(since), NULL
+  queue, iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)),
+  condition, NULL, count(*), id, min(since), NULL
 FROM (
   SELECT
     queue, id, iif(expires_at < now, expires_at, max(run_at, created_at)) AS since,
@@ -4771,9 +4790,9 @@ command AS NOT MATERIALIZED (
 ),
 backlog AS (
   SELECT
-    queue, base, since, jobs,
+    queue, coalesce(paused, base) AS base, since, jobs,
     CASE
-      WHEN base IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused'
+      WHEN paused IS NOT NULL THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
       WHEN is_sharing THEN 'held by limit shared'
       WHEN is_held THEN 'held by limit'
@@ -4781,7 +4800,9 @@ backlog AS (
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
     END AS state
-  FROM marked_work WHERE condition IN ('ready', 'lapsed')
+  FROM marked_work
+  LEFT JOIN (SELECT queue AS paused FROM __alkstore_paused_queue) ON paused = substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)
+  WHERE condition IN ('ready', 'lapsed')
 ),
 flood AS (
   SELECT *, max(floods) OVER (PARTITION BY base, state) AS is_flooded
@@ -4897,7 +4918,8 @@ CREATE VIEW __alkstore_doctor_dead_jobs(severity, finding, subject, since, detai
 WITH
 errors AS (
   SELECT
-    substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1) AS queue, coalesce(d.prune_at < c.now - 60, false) AS is_over,
+    iif(d.queue GLOB '__alkstore_outbox_*', d.queue, substr(d.queue, 1, instr(d.queue || '/tenant=', '/tenant=') - 1)) AS queue,
+    coalesce(d.prune_at < c.now - 60, false) AS is_over,
     substr(d.last_error, 1, min(4000, instr(d.last_error || char(10), char(10)) - 1)) AS line, count(*) AS jobs, max(d.id) AS job_id
   FROM __alkstore_clock c CROSS JOIN __alkstore_dead_job d GROUP BY 1, is_over, line
 ),
@@ -4927,7 +4949,10 @@ SELECT 'warning', 'unrunnable jobs', base, NULL,
 FROM (
   SELECT *, count(*) AS n, row_number() OVER (PARTITION BY base ORDER BY count(*) DESC, reason) AS place
   FROM (
-    SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, substr(retry_error, 1, 200) AS reason FROM __alkstore_job_2 j
+    SELECT
+      iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+      substr(retry_error, 1, 200) AS reason
+    FROM __alkstore_job_2 j
     WHERE released AND worker_id IS NULL AND (
       SELECT result_attempt = -j.attempts OR instr(retry_error, result_error || ';') = 1 FROM __alkstore_status WHERE id = j.id))
   GROUP BY 1, 2)
@@ -4956,7 +4981,9 @@ SELECT
   'warning', 'unpruned history', queue, since, 'past its retention period: nothing is deleting the history of this queue',
   '<sweep>  -- then sweep the queue regularly'
 FROM (
-  SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue, min(since) AS since
+  SELECT
+    iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS queue,
+    min(since) AS since
   FROM (
     SELECT queue, (SELECT min(a.prune_at) FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_prune WHERE a.queue = r.queue) AS since
     FROM recorded r
@@ -5086,7 +5113,9 @@ WITH sample AS MATERIALIZED (
   FROM (
     SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
     FROM (
-      SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base, id, attempts - released - (worker_id IS NOT NULL) AS failures
+      SELECT
+        iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
+        id, attempts - released - (worker_id IS NOT NULL) AS failures
       FROM __alkstore_job_2
       WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
@@ -5151,8 +5180,8 @@ marked AS MATERIALIZED (
     severity, finding, subject, since, detail,
     replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
       || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
-    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant'),
-      instr(subject, '/tenant='), 0) AS tenant_at
+    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant')
+      AND subject NOT GLOB '__alkstore_outbox_*', instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
 shown AS (

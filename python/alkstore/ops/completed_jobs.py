@@ -7,7 +7,7 @@ import time
 from functools import partial
 from heapq import nlargest
 
-from ..calls.reserved import TENANT_MARK
+from ..calls.reserved import OUTBOX_PREFIX, TENANT_MARK
 from ..errors import InvalidOption
 from .job_filter import JobFilter, in_period, text_criteria
 from .job_order import Position, Reading, fits
@@ -57,7 +57,8 @@ def find_completed(
 def queues_in(views: Views, source: str, order: str, limit: int) -> list[str]:
     """Return the queues in an index, with only the first tenant of each. `order` is its columns."""
     mark = f"{views.find_function}(name, '{TENANT_MARK}')"
-    last = f"CASE WHEN {mark} > 0 THEN substr(name, 1, {mark}) || 'tenant>' ELSE name END"
+    is_tenant = f"{mark} > 0 AND {views.find_function}(name, '{OUTBOX_PREFIX}') <> 1"
+    last = f"CASE WHEN {is_tenant} THEN substr(name, 1, {mark}) || 'tenant>' ELSE name END"
     sql = (
         f"{_names(source, order, 'queue > ' + views.literal(''), f'queue > {last}')} LIMIT {limit}"
     )

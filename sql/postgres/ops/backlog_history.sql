@@ -12,7 +12,7 @@ SET plan_cache_mode = force_generic_plan SET enable_bitmapscan = off SET jit = o
 AS $$
 DECLARE
   first text := base || '/tenant=';
-  bound text := base || '/tenant>';
+  bound text := CASE WHEN starts_with(base, '__alkstore_outbox_') THEN first ELSE base || '/tenant>' END;  -- an outbox has no tenants
 BEGIN
   SET LOCAL lock_timeout = '1ms';
   WITH RECURSIVE tenant (name) AS (

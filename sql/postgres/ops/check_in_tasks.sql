@@ -169,7 +169,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
-  base text := alkstore._base_queue(alkstore._check_name('queue', queue));
+  base text := alkstore._reported_queue(alkstore._check_name('queue', queue));
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports alkstore._task_activity[] := ARRAY(
     SELECT r FROM alkstore._check_tasks(format('%s', tasks)) r ORDER BY r.task);

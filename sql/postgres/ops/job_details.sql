@@ -29,16 +29,15 @@ CREATE OR REPLACE VIEW alkstore.live_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
     (SELECT i.queue FROM alkstore._job i WHERE i.ready AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM alkstore._job i WHERE NOT i.ready AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM alkstore._job i WHERE i.expires_at IS NOT NULL AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM alkstore._keyed_job i WHERE i.serial_key IS NOT NULL AND i.queue >= s.high ORDER BY 1 LIMIT 1)
     UNION ALL (SELECT i.queue FROM alkstore._batch i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1)
-    ORDER BY 1 LIMIT 1) n
+    ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,
@@ -72,11 +71,10 @@ CREATE OR REPLACE VIEW alkstore.dead_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
-    SELECT i.queue FROM alkstore._dead_job i WHERE i.max_attempts >= 0 AND i.queue >= s.high ORDER BY 1 LIMIT 1) n
+    SELECT i.queue FROM alkstore._dead_job i WHERE i.max_attempts >= 0 AND i.queue >= s.high ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.id AS job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,
@@ -102,11 +100,10 @@ CREATE OR REPLACE VIEW alkstore.finished_job_details AS
 WITH RECURSIVE span (base, low, high) AS (
   SELECT NULL::text COLLATE "C", '' COLLATE "C", '' COLLATE "C"
   UNION ALL
-  SELECT
-    split_part(n.queue, '/tenant=', 1), n.queue,
-    split_part(n.queue, '/tenant=', 1) || CASE WHEN strpos(n.queue, '/tenant=') > 0 THEN '/tenant>' ELSE chr(1) END
+  SELECT b.base, n.queue, b.base || CASE WHEN n.queue <> b.base THEN '/tenant>' ELSE chr(1) END
   FROM span s, LATERAL (
-    SELECT i.queue FROM alkstore._attempt i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1) n
+    SELECT i.queue FROM alkstore._attempt i WHERE i.queue >= s.high ORDER BY 1 LIMIT 1) n,
+  LATERAL (SELECT CASE WHEN starts_with(n.queue, '__alkstore_outbox_') THEN n.queue ELSE split_part(n.queue, '/tenant=', 1) END) b (base)
 )
 SELECT
   j.job_id, s.base AS queue, CASE WHEN j.queue <> s.base THEN substr(j.queue, length(s.base) + 9) END AS tenant,

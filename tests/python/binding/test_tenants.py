@@ -67,6 +67,13 @@ def test_tenants_and_outboxes_have_no_tenants(store: Store) -> None:
             call()
 
 
+def test_a_message_has_no_tenant_whatever_the_name_of_its_outbox(store: Store) -> None:
+    outbox, stop, tenants = store.outbox("erp/tenant=7"), alkstore.StopToken(), []
+    outbox.enqueue(1)
+    outbox.run(lambda message: (tenants.append(message.tenant), stop.set()), stop=stop)
+    assert tenants == [None]
+
+
 def test_limits_per_tenant_are_separate_from_other_limits(store: Store) -> None:
     queue = store.queue("q")
     acme = queue.tenant("acme")

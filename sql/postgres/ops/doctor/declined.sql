@@ -10,7 +10,10 @@ SELECT
 FROM (
   SELECT d.base, d.reason, count(*) AS jobs, row_number() OVER (PARTITION BY d.base ORDER BY count(*) DESC, d.reason NULLS FIRST) AS place
   FROM (
-    SELECT split_part(j.queue, '/tenant=', 1) AS base, left(j.retry_error, 200) AS reason FROM alkstore._job j
+    SELECT
+      CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
+      left(j.retry_error, 200) AS reason
+    FROM alkstore._job j
     WHERE j.tracked AND j.released > 0 AND j.worker_id IS NULL AND (
       SELECT s.attempt = -j.attempts OR starts_with(j.retry_error, s.result_error || ';') FROM alkstore._status s WHERE s.job_id = j.id)) d
   GROUP BY d.base, d.reason) r
