@@ -7,6 +7,7 @@ import subprocess
 import psycopg
 import pytest
 
+from alkstore.cli.main import main
 from alkstore.engines.installers import installer
 from tests.harness import releases
 from tests.harness.features import use_every_feature
@@ -223,6 +224,15 @@ def test_the_installer_repairs_the_privileges_of_recreated_routines(empty, relea
     assert empty.warnings[-1].endswith("routines: cancel, claim_next, revoke_all, run_jobs")
     empty.run(installer("postgres"))
     assert empty.warnings[-1] == ALREADY
+
+
+def test_the_command_reports_the_repair(pg_url, capsys):
+    with psycopg.connect(pg_url) as connection:
+        Database(connection).recreate("claim_next")
+    assert main(["install", pg_url]) == 0
+    repaired, warning = capsys.readouterr().out.splitlines()
+    assert repaired.startswith("repaired alkstore")
+    assert "default right to execute claim_next." in warning
 
 
 def test_the_installer_only_warns_a_role_that_cannot_revoke(empty):
