@@ -13,9 +13,11 @@ import difflib
 import os
 import subprocess
 import sys
+from collections.abc import Iterator
+from contextlib import contextmanager
 from pathlib import Path
 
-from tests.harness.pgtap import INSTALL, ROOT, psql
+from tests.harness.pgtap import DEADLINE_S, INSTALL, ROOT, psql
 from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.server import installed_file, server_url
 
@@ -60,9 +62,9 @@ def main(arguments: list[str]) -> int:
         return check_all(server, specs, accept=options.accept)
 
 
-def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
-    """Run the specs in a temporary database and return the exit status."""
-    program = isolationtester()
+@contextmanager
+def database(server: str) -> Iterator[str]:
+    """Create a temporary database with alkstore and setup.sql, and yield its URL."""
     url = server.rpartition("/")[0] + "/" + DATABASE
     drop = f"DROP DATABASE IF EXISTS {DATABASE} WITH (FORCE)"
     drop_role = f"DROP ROLE IF EXISTS {OWNER}"
@@ -71,17 +73,25 @@ def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
         psql("-c", statement, database=server)
     psql("-c", f"SET ROLE {OWNER}", "-f", INSTALL, database=url)
     psql("-f", SUITE / "setup.sql", database=url)
-
-    failed = 0
-    for number, spec in enumerate(specs, start=1):
-        differences = check(program, url, spec, accept=accept)
-        failed += bool(differences)
-        print(f"{'not ok' if differences else 'ok'} {number} - {spec.stem}", flush=True)
-        for line in differences:
-            print(f"#   {line}")
-    print(f"1..{len(specs)}")
+    # isolationtester's own timeout does not cover a spec's setup and teardown.
+    psql("-c", f"ALTER DATABASE {DATABASE} SET statement_timeout = '{DEADLINE_S}s'", database=url)
+    yield url
     for statement in (drop, drop_role):
         psql("-c", statement, database=server)
+
+
+def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
+    """Run the specs in a temporary database and return the exit status."""
+    program = isolationtester()
+    failed = 0
+    with database(server) as url:
+        for number, spec in enumerate(specs, start=1):
+            differences = check(program, url, spec, accept=accept)
+            failed += bool(differences)
+            print(f"{'not ok' if differences else 'ok'} {number} - {spec.stem}", flush=True)
+            for line in differences:
+                print(f"#   {line}")
+    print(f"1..{len(specs)}")
     return 1 if failed or not specs else 0
 
 

@@ -28,6 +28,7 @@ LARGE = SUITE / "core/payload.sql"
 INSTALL_VARIABLE = "ALKSTORE_TEST_INSTALLER"
 INSTALL = Path(os.environ.get(INSTALL_VARIABLE, ROOT / "sql/postgres/install.sql"))
 DATABASE = "alkstore_pgtap"
+DEADLINE_S = 180  # for one statement; run_jobs refuses a timeout below its default for_s
 
 
 def suite() -> list[Path]:
@@ -52,6 +53,7 @@ def load_pgtap() -> str:
         CREATE SCHEMA tap;
         GRANT USAGE ON SCHEMA tap TO PUBLIC;
         ALTER DATABASE {DATABASE} SET search_path = "$user", public, tap;
+        ALTER DATABASE {DATABASE} SET statement_timeout = '{DEADLINE_S}s';
         SET search_path = tap;
         \\i {pgtap_sql()}
     """
