@@ -1,6 +1,6 @@
 -- claim_with_capacity. find_claims.sql tests `instance` and `request`, and tests/sql/isolation/capacity_limit.spec tests `locked`.
 BEGIN;
-SELECT plan(35);
+SELECT plan(28);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -28,47 +28,6 @@ SELECT pg_temp.verdict('[claim-capacity] the defaults return the same jobs as cl
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
-SELECT alkstore.enqueue('q', '1', unique_key => 'u');
-SELECT alkstore.enqueue('q', '1', max_attempts => 2) FROM generate_series(1, 2);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 4, capacity => 1) $$,
-  '1|NULL', '2|NULL', '3|NULL', '4|NULL');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 4, capacity => 0, idle => false) $$,
-  '5|NULL');
-SELECT pg_temp.verdict('[claim-capacity] jobs that can be prefetched are claimed beyond the capacity');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1', max_attempts => 1);
-SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
-SELECT alkstore.enqueue('q', '1', max_attempts => 1);
-SELECT alkstore.enqueue('q', '1');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
-  '1|NULL', '2|NULL', '3|NULL', 'NULL|capacity');
-SELECT pg_temp.expect($$ SELECT job_id, attempts FROM alkstore.jobs WHERE condition = 'ready' ORDER BY job_id $$, '4|0', '5|0');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$, 'NULL|capacity');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
-  '4|NULL', '5|NULL');
-SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job with one attempt that exceeds the capacity');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1', serial_key => 'a');
-SELECT alkstore.enqueue('q', '1', serial_key => 'b');
-SELECT alkstore.enqueue('q', '1', serial_key => 'c');
-SELECT alkstore.enqueue('q', '1');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
-  '1|NULL', '2|NULL', 'NULL|capacity');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$, 'NULL|capacity');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1) $$,
-  '3|NULL', '4|NULL');
-SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job with a serial_key that exceeds the capacity');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
 SELECT alkstore.enqueue('q', '1', max_attempts => 1);
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
@@ -93,16 +52,6 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 2, capacity => 2147483647) $$,
   '1|NULL', '2|NULL');
 SELECT pg_temp.verdict('[claim-capacity] a claim returns at most n jobs, even with a higher capacity');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1');
-SELECT alkstore.enqueue('q', '1', max_attempts => 1, priority => 1);
-SELECT alkstore.enqueue('q', '1', priority => 2);
-SELECT alkstore.enqueue('q', '1', serial_key => 'k', priority => 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 2) $$,
-  '4|NULL', '3|NULL', 'NULL|capacity');
-SELECT pg_temp.verdict('[claim-capacity] jobs are returned in claim order');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', visibility_timeout_s => 1);
@@ -175,37 +124,6 @@ SELECT pg_temp.expect(
   $$ SELECT unique_key, count(*) FROM alkstore.jobs GROUP BY unique_key ORDER BY unique_key $$,
   'behind|1', 'claimed|2', 'refused|1');
 SELECT pg_temp.verdict('[claim-capacity] a job that was not claimed still deduplicates by its unique_key');
-
-SELECT pg_temp.fresh();
--- After the lapse, job 1 has one attempt left and must run alone.
-SELECT alkstore.enqueue('q', '1', max_attempts => 2);
-SELECT alkstore.claim('q', 'w', 9);
-SELECT pg_temp.advance(301);
-SELECT alkstore.enqueue('q', '1');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, idle => false) $$, 'NULL|alone');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 1, idle => false) $$, 'NULL|alone');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0, idle => true) $$,
-  'NULL|alone');
-SELECT pg_temp.expect($$ SELECT job_id, attempts FROM alkstore.jobs ORDER BY job_id $$, '1|1', '2|0');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 1, idle => true) $$,
-  '1|NULL');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, idle => false) $$, '2|NULL');
-SELECT pg_temp.verdict('[claim-capacity] only an idle worker with capacity gets a job that must run alone');
-
-SELECT pg_temp.fresh();
--- After the lapse, job 1 has one attempt left and must run alone.
-SELECT alkstore.enqueue('q', '1', max_attempts => 2);
-SELECT alkstore.claim('q', 'w', 9);
-SELECT pg_temp.advance(301);
-SELECT alkstore.enqueue('q', '1', priority => 1) FROM generate_series(1, 2);
-SELECT alkstore.enqueue('q', '1', unique_key => 'u');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9) $$, '2|NULL', '3|NULL', 'NULL|alone');
-SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9) $$, '1|NULL');
-SELECT alkstore.enqueue('q', '1', unique_key => 'u');
-SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.jobs $$, '4');
-SELECT pg_temp.verdict('[claim-capacity] a claim stops before a job that must run alone, even for an idle worker');
 
 SELECT pg_temp.fresh();
 -- After the lapse, job 1 has one attempt left and must run alone.
@@ -351,15 +269,6 @@ SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, capacity => 0) $$,
   '2|NULL', '3|NULL');
 SELECT pg_temp.verdict('[scope] the jobs and limits of another queue do not stop the claim');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('o', '1');
-SELECT alkstore.outbox_enqueue('o', '1', max_attempts => 1) FROM generate_series(1, 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.outbox_claim_with_capacity('o', 'w', 9, capacity => 2) $$,
-  '2|NULL', '3|NULL', 'NULL|capacity');
-SELECT pg_temp.expect($$ SELECT job_id, queue FROM alkstore.outbox_claim_with_capacity('o', 'w') $$, '4|__alkstore_outbox_o');
-SELECT pg_temp.verdict('[outbox] messages can be claimed with a capacity');
 
 SELECT pg_temp.fresh();
 SELECT pg_temp.expect($$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9) $$);

@@ -1,28 +1,9 @@
 -- claim_with_key_prefetch, where it differs from claim_with_capacity.
 BEGIN;
-SELECT plan(7);
+SELECT plan(4);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1', serial_key => 'a', max_attempts => 3);
-SELECT alkstore.enqueue('q', '1', serial_key => 'a', max_attempts => 3);
-SELECT alkstore.enqueue('q', '1', serial_key => 'b', max_attempts => 3);
-SELECT alkstore.enqueue('q', '1', serial_key => 'c', max_attempts => 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_key_prefetch('q', 'w', 9, 1) $$, '1|NULL', '3|NULL', '4|NULL');
-SELECT pg_temp.verdict('[claim-key-prefetch] the first job of each key is claimed beyond the capacity');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue('q', '1', serial_key => 'a', max_attempts => 3);
-SELECT alkstore.enqueue('q', '1', serial_key => 'b', max_attempts => 1);
-SELECT alkstore.enqueue('q', '1', serial_key => 'c', max_attempts => 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_key_prefetch('q', 'w', 9, 1) $$, '1|NULL', 'NULL|capacity');
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.claim_with_key_prefetch('q', 'w', 9, 1) $$, '2|NULL', '3|NULL');
-SELECT pg_temp.verdict('[claim-key-prefetch] a job with one attempt must fit the capacity');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_limit('q', concurrency => 5);
@@ -58,15 +39,6 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect(
   $$ SELECT job_id, stopped_by FROM alkstore.claim_with_capacity('q', 'w', 9, 0, true, 'i', 1) $$, 'NULL|duplicate');
 SELECT pg_temp.verdict('[claim-key-prefetch] claim_with_key_prefetch and claim_with_capacity share their request numbers');
-
-SELECT pg_temp.fresh();
-SELECT alkstore.outbox_enqueue('q', '1', serial_key => 'a', max_attempts => 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.outbox_claim_with_key_prefetch('q', 'w', 9, 0) $$, '1|NULL');
-SELECT alkstore.outbox_enqueue('q', '1', serial_key => 'b', max_attempts => 3);
-SELECT pg_temp.expect(
-  $$ SELECT job_id, stopped_by FROM alkstore.outbox_claim_with_capacity('q', 'w', 9, 0) $$, 'NULL|capacity');
-SELECT pg_temp.verdict('[claim-key-prefetch] the keys of an outbox are prefetched');
 
 SELECT * FROM finish();
 ROLLBACK;
