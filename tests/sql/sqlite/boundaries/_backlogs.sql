@@ -1,0 +1,11 @@
+-- Every name in and around `ready` has a job, and those of `due` have one whose delay ends in this second.
+-- The queues lone-ready and lone-due have only neighbors.
+
+.read tests/sql/sqlite/boundaries/_tables.sql
+DELETE FROM kinds;
+INSERT INTO kinds VALUES ('ready'), ('due'), ('lone-ready'), ('lone-due');
+INSERT INTO wanted (queue, kind, stays)
+SELECT kind || ending, kind, NOT is_covered FROM kinds, names WHERE NOT is_covered OR kind NOT LIKE 'lone-%';
+INSERT INTO alkstore_enqueue(queue, payload, delay_s)
+  SELECT queue, payload, CASE WHEN kind LIKE '%due' THEN 10 END FROM wanted ORDER BY id;
+UPDATE test_clock SET now = 1000000010;
