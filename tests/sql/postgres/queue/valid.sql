@@ -1,47 +1,49 @@
--- What ack, retry, release, fail and heartbeat have in common
+-- Which claims are valid, through every call that takes one.
 BEGIN;
 SELECT plan(2);
 \ir ../clock.sql
 \ir ../_effects.sql
+\ir ../_steps.sql
+\ir _every_call.sql
 
--- A queue for each thing that may have become of a job. The first one is held by its first claim.
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue(name, '1', visibility_timeout_s => s) FROM (VALUES
-  ('held', 11), ('never claimed', 10), ('given back', 10), ('lapsed', 10), ('taken over', 10),
-  ('taken over by the same name', 10), ('dead', 11), ('cancelled', 11), ('acked', 11)) q (name, s);
-SELECT alkstore.claim(name, 'w') FROM unnest(ARRAY[
-  'held', 'given back', 'lapsed', 'taken over', 'taken over by the same name', 'dead', 'cancelled', 'acked']) name;
-SELECT alkstore.release('given back', 3, 1), alkstore.fail('dead', 7, 1), alkstore.cancel('cancelled', 8), alkstore.ack('acked', 9, 1);
+SELECT pg_temp.start('ack', 'retry', 'release', 'decline', 'fail', 'heartbeat', 'report');
+-- Job 1 is claimed again by the same worker, 2 has lapsed, 3 is released, 4 dead, 5 acked, 6 cancelled, and 7 never claimed.
+SELECT pg_temp.enqueue(1, 'visibility_timeout_s => 10'), pg_temp.enqueue(2, 'visibility_timeout_s => 10');
+SELECT pg_temp.enqueue(job) FROM generate_series(3, 7) job;
+SELECT pg_temp.claim(6);
+SELECT alkstore.release(queue, job_id, 1) FROM ids WHERE job = 3;
+SELECT alkstore.fail(queue, job_id, 1) FROM ids WHERE job = 4;
+SELECT alkstore.ack(queue, job_id, 1) FROM ids WHERE job = 5;
+SELECT alkstore.cancel(queue, job_id) FROM ids WHERE job = 6;
 SELECT pg_temp.advance(11);
-SELECT alkstore.claim('taken over', 'v'), alkstore.claim('taken over by the same name', 'w');
-SELECT is(
-  pg_temp.lines($$
-    SELECT call, queue, job_id, attempt, effect
-    FROM unnest(ARRAY[
-        'ack(%L, %L, %L)', 'retry(%L, %L, %L, NULL)', 'release(%L, %L, %L)', 'fail(%L, %L, %L)', 'heartbeat(%L, %L, %L)']) call,
-      (VALUES
-        ('held', 1, 0), ('held', 1, 2), ('held', 1, NULL), ('held', NULL, 1), ('held', 10, 1), ('other', 1, 1),
-        ('never claimed', 2, 0), ('never claimed', 2, 1), ('never claimed', 2, NULL), ('given back', 3, 1), ('lapsed', 4, 1),
-        ('taken over', 5, 1), ('taken over by the same name', 6, 1), ('dead', 7, 1), ('cancelled', 8, 1), ('acked', 9, 1)
-      ) wrong (queue, job_id, attempt),
-      pg_temp.effect(format('alkstore.' || call, queue, job_id, attempt)) effect
-    WHERE effect <> 'false, untouched' $$)
-  || pg_temp.effect($$ alkstore.ack('held', 1, 1) $$)
-  || pg_temp.effect($$ alkstore.ack('taken over', 5, 2) $$)
-  || pg_temp.effect($$ alkstore.ack('taken over by the same name', 6, 2) $$),
-  '{"true, changed","true, changed","true, changed"}',
-  '[valid] calls on a claimed job return false and write nothing unless the claim is valid');
+SELECT pg_temp.claim(1);
+SELECT pg_temp.expect($$
+  SELECT DISTINCT job, condition, attempts FROM ids LEFT JOIN alkstore.jobs USING (queue, job_id) ORDER BY 1 $$,
+  '1|processing|2', '2|lapsed|1', '3|ready|1', '4|dead|1', '5|NULL|NULL', '6|NULL|NULL', '7|ready|0');
+CREATE TEMP TABLE wrong AS
+WITH claims (job, attempt) AS (
+  VALUES (1, 0), (1, 1), (1, 3), (1, NULL), (NULL, 2), (2, 1), (3, 1), (4, 1), (5, 1), (6, 1), (7, 0), (7, 1), (7, NULL))
+SELECT c.queue AS own_queue, kind, call, queue, job, job_id, attempt FROM calls c CROSS JOIN claims LEFT JOIN ids USING (queue, job);
+-- The contract makes these two exceptions.
+DELETE FROM wrong WHERE job = 1 AND attempt IS NULL AND call = 'ack_batch';
+DELETE FROM wrong WHERE job = 2 AND kind IN ('release', 'decline') AND call = 'settle_batch';
+SELECT pg_temp.expect_effect($$
+  string_agg(w::text, ', ') FILTER (WHERE pg_temp.accepts(c, w.queue, w.job_id, w.attempt) IS NOT FALSE)
+  FROM wrong w JOIN calls c ON c.queue = w.own_queue $$,
+  'NULL, untouched');
+DROP TABLE wrong;
+SELECT pg_temp.verdict('[valid] calls on a claimed job return false and write nothing unless the claim is valid');
 
-SELECT pg_temp.fresh();
-SELECT alkstore.enqueue_batch('q', '[1,2,3,4,5]', expires_s => 10); SELECT alkstore.claim('q', 'w', 5); SELECT pg_temp.advance(300);
-SELECT is(
-  ARRAY[
-    pg_temp.effect($$ alkstore.ack('q', 1, 1) $$),
-    pg_temp.effect($$ alkstore.retry('q', 2, 1, NULL) $$),
-    pg_temp.effect($$ alkstore.release('q', 3, 1) $$),
-    pg_temp.effect($$ alkstore.fail('q', 4, 1) $$),
-    pg_temp.effect($$ alkstore.heartbeat('q', 5, 1) $$)],
-  array_fill('true, changed'::text, '{5}'), '[valid] a claim is valid in the second of its deadline, even after the job''s expires_at');
+SELECT pg_temp.start('ack', 'retry', 'release', 'decline', 'fail', 'heartbeat', 'report');
+SELECT pg_temp.enqueue(1, 'expires_s => 10');
+SELECT pg_temp.claim(9);
+SELECT pg_temp.advance(300);
+SELECT pg_temp.settle(1, 1);
+SELECT pg_temp.expect($$
+  SELECT DISTINCT kind, state
+  FROM calls JOIN ids USING (queue) LEFT JOIN alkstore.jobs USING (queue, job_id) ORDER BY 1 $$,
+  'ack|NULL', 'decline|pending', 'fail|dead', 'heartbeat|processing', 'release|pending', 'report|processing', 'retry|pending');
+SELECT pg_temp.verdict('[valid] a claim is valid in the second of its deadline, even after the job''s expires_at');
 
 SELECT * FROM finish();
 ROLLBACK;

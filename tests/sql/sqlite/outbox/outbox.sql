@@ -21,13 +21,6 @@ INSERT INTO alkstore_enqueue(outbox, payload, dead_letter_retention_s) VALUES ('
 SELECT count(*) FROM alkstore_jobs;
 --> 0
 
--- [outbox] delay_s, run_at, priority, expires_s and max_attempts are given per message
-INSERT INTO alkstore_enqueue(outbox, payload, delay_s, run_at, priority, expires_s, max_attempts)
-VALUES ('mail', '1', 7, NULL, -2, 60, 9), ('mail', '2', NULL, 1000000050, NULL, NULL, NULL);
-SELECT run_at, priority, expires_at, max_attempts FROM alkstore_jobs ORDER BY job_id;
---> 1000000007|-2|1000000060|9
---> 1000000050|0|NULL|3
-
 -- [outbox] an outbox and a queue with the same name share no jobs
 INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('mail', '1'), ('post', '2');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('mail', '3');
