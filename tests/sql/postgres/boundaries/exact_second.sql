@@ -1,5 +1,6 @@
 -- A job is due from the second of its due time, and everything that expires lasts through the second of its expiry.
 BEGIN;
+SET LOCAL jit = off;  -- the helper tables have no statistics, so their joins look expensive
 SELECT plan(13);
 \ir ../clock.sql
 \ir ../_effects.sql

@@ -3,6 +3,7 @@
 -- With n up to 100, erase_tenant reads windows of 2,001 rows, and purge_history of 2,000. Copies of a row, with negative
 -- IDs, fill the first window except for its last place.
 BEGIN;
+SET LOCAL jit = off;  -- the helper tables have no statistics, so their joins look expensive
 SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql

@@ -1,5 +1,6 @@
 -- A call that covers a queue's tenants finds each of them, whichever table has its rows, and finds no neighboring name.
 BEGIN;
+SET LOCAL jit = off;  -- the helper tables have no statistics, so their joins look expensive
 SELECT plan(12);
 \ir ../clock.sql
 \ir ../_effects.sql
