@@ -8,14 +8,15 @@ from collections.abc import Iterator
 from pglast.parser import scan
 
 # RAISE LOG survives a rollback, is not sent to the client and leaves FOUND and ROW_COUNT unchanged.
-PLPGSQL_PROBE = "RAISE LOG 'probe %', {}; "
+# An argument would take a snapshot, after which SET TRANSACTION fails.
+PLPGSQL_PROBE = "RAISE LOG 'probe {}'; "
 SQL_PROBE = "SELECT probes.log({}); "
 # A function in LANGUAGE sql cannot RAISE, so its probe calls this one.
-SETUP = f"""
+SETUP = """
     CREATE SCHEMA probes;
     GRANT USAGE ON SCHEMA probes TO PUBLIC;
     CREATE FUNCTION probes.log(number int) RETURNS void
-    LANGUAGE plpgsql AS $$ BEGIN {PLPGSQL_PROBE.format("number")}END $$;
+    LANGUAGE plpgsql AS $$ BEGIN RAISE LOG 'probe %', number; END $$;
 """
 
 # Maps the first token of a construct to the token after which the next statement can start. None
