@@ -2,7 +2,7 @@
 -- The clock starts at 100 to keep times short.
 BEGIN;
 SET LOCAL jit = off;
-SELECT plan(12);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -178,13 +178,13 @@ SELECT pg_temp.set_now(to_timestamp(20000));
 SELECT alkstore.fire_schedules();
 SELECT pg_temp.set_now(to_timestamp(120));
 SELECT alkstore.set_schedule('a', spec => 'c', queue => 'a', payload => '0',
-  run_times => ARRAY[to_timestamp(120), to_timestamp(121)]);
+  run_times => ARRAY[to_timestamp(115), to_timestamp(120), to_timestamp(121)]);
 SELECT alkstore.set_schedule('b', spec => 'c', queue => 'b', payload => '0',
-  run_times => ARRAY[to_timestamp(120), to_timestamp(121)]);
+  run_times => ARRAY[to_timestamp(115), to_timestamp(120), to_timestamp(121)]);
 SELECT alkstore.set_schedule('c', spec => 'c', queue => 'c', payload => '0',
-  run_times => ARRAY[to_timestamp(120), to_timestamp(121)]);
+  run_times => ARRAY[to_timestamp(115), to_timestamp(120), to_timestamp(121)]);
 SELECT pg_temp.expect($$ SELECT name, date_part('epoch', run_at) FROM alkstore.planned_runs ORDER BY 1, 2 $$,
-  'a|120', 'a|121', 'b|121', 'c|121');
+  'a|115', 'a|120', 'a|121', 'b|121', 'c|121');
 SELECT pg_temp.expect($$ SELECT name, skipped_runs, date_part('epoch', last_skipped_at), last_skip_reason
   FROM alkstore.schedule_status WHERE last_skipped_at IS NOT NULL ORDER BY 1 $$,
   'a|1|110|expired', 'b|1|120|expired');
@@ -203,6 +203,64 @@ SELECT pg_temp.expect($$ SELECT name, skipped_runs, date_part('epoch', last_skip
   FROM alkstore.schedule_status WHERE last_skipped_at IS NOT NULL ORDER BY 1 $$,
   'a|1|110|paused', 'b|1|110|paused');
 SELECT pg_temp.verdict('[schedule-status] a paused schedule skips the run of this second');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.set_schedule('a', spec => 'c', queue => 'a', payload => '0',
+  run_times => ARRAY[to_timestamp(110), to_timestamp(120), to_timestamp(121)]);
+SELECT alkstore.set_schedule('b', spec => 'c', queue => 'b', payload => '0',
+  run_times => ARRAY[to_timestamp(110), to_timestamp(120), to_timestamp(121)]);
+SELECT alkstore.set_schedule('c', spec => 'c', queue => 'c', payload => '0',
+  run_times => ARRAY[to_timestamp(110), to_timestamp(120), to_timestamp(121)]);
+SELECT alkstore.set_schedule('d', spec => 'c', queue => 'd', payload => '0',
+  run_times => ARRAY[to_timestamp(110), to_timestamp(120), to_timestamp(121)]);
+SELECT pg_temp.set_now(to_timestamp(120));
+SELECT alkstore.fire_schedules(n => 2);
+SELECT pg_temp.expect($$ SELECT DISTINCT queue FROM alkstore.jobs ORDER BY 1 $$, 'a');
+SELECT alkstore.fire_schedules(n => 3);
+SELECT pg_temp.expect($$ SELECT DISTINCT queue FROM alkstore.jobs ORDER BY 1 $$, 'a', 'b', 'c');
+SELECT pg_temp.verdict('[batch-size] a calendar''s runs count toward n from their second on');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.set_schedule('s', spec => '@every 10s', queue => 's', payload => '0', catch_up => 'merge');
+SELECT pg_temp.set_now(to_timestamp(110));
+SELECT alkstore.fire_schedules();
+SELECT alkstore.set_schedule('s', spec => '@every 10s', queue => 't', payload => '0', catch_up => 'merge');
+SELECT pg_temp.set_now(to_timestamp(120));
+SELECT alkstore.fire_schedules();
+SELECT pg_temp.expect($$ SELECT queue, date_part('epoch', run_at) FROM alkstore.jobs ORDER BY queue, job_id $$,
+  's|110', 't|120');
+SELECT pg_temp.verdict('[catch-up] merge ignores a job in the previous queue');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.set_schedule('a', spec => 'c', queue => 'q', payload => '0', run_times => ARRAY[to_timestamp(110)],
+  unique_key => 'k');
+SELECT alkstore.set_schedule('b', spec => '@every 10s', queue => 'q', payload => '0', unique_key => 'k',
+  catch_up => 'latest');
+SELECT pg_temp.set_now(to_timestamp(110));
+SELECT alkstore.fire_schedules();
+SELECT pg_temp.set_now(to_timestamp(120));
+SELECT alkstore.fire_schedules();
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs $$, '1');
+SELECT pg_temp.verdict('[catch-up] a deduplicated run does not adopt another schedule''s job');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.set_schedule('s', spec => 'c', queue => 's', payload => '0', run_times => ARRAY[to_timestamp(100)],
+  payloads => '[1]');
+SELECT alkstore.trigger_schedule('s');
+SELECT pg_temp.expect($$ SELECT CAST(payload AS text) FROM alkstore.jobs $$, '0');
+SELECT pg_temp.expect($$ SELECT name, date_part('epoch', run_at) FROM alkstore.planned_runs ORDER BY 1, 2 $$, 's|100');
+SELECT pg_temp.verdict('[trigger-schedule] a job that is triggered in the second of a planned run is not that run');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.set_schedule('s', spec => 'c', queue => 's', payload => '0', run_times => ARRAY[to_timestamp(101)]);
+SELECT alkstore.set_schedule('s', spec => '@every 10s', queue => 's', payload => '0', start_at => to_timestamp(105));
+SELECT pg_temp.expect($$ SELECT name, date_part('epoch', next_run_at) FROM alkstore.schedules ORDER BY 1 $$, 's|105');
+SELECT pg_temp.verdict('[start-at] an interval with a start_at does not keep the next run of a calendar');
 
 SELECT * FROM finish();
 ROLLBACK;

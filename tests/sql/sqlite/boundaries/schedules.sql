@@ -191,10 +191,11 @@ INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, expires
 UPDATE test_clock SET now = 20000;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
 UPDATE test_clock SET now = 120;
-INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('a', 'c', 'a', '0', '[120, 121]');
-INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('b', 'c', 'b', '0', '[120, 121]');
-INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('c', 'c', 'c', '0', '[120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('a', 'c', 'a', '0', '[115, 120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('b', 'c', 'b', '0', '[115, 120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('c', 'c', 'c', '0', '[115, 120, 121]');
 SELECT name, run_at FROM alkstore_planned_runs ORDER BY 1, 2;
+--> a|115
 --> a|120
 --> a|121
 --> b|121
@@ -218,3 +219,61 @@ SELECT name, skipped_runs, last_skipped_at, last_skip_reason FROM alkstore_sched
   NOT NULL ORDER BY 1;
 --> a|1|110|paused
 --> b|1|110|paused
+
+-- [batch-size] a calendar's runs count toward n from their second on
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('a', 'c', 'a', '0', '[110, 120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('b', 'c', 'b', '0', '[110, 120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('c', 'c', 'c', '0', '[110, 120, 121]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('d', 'c', 'd', '0', '[110, 120, 121]');
+UPDATE test_clock SET now = 120;
+INSERT INTO alkstore_fire_schedules(n) VALUES (2);
+SELECT DISTINCT queue FROM alkstore_jobs ORDER BY 1;
+--> a
+INSERT INTO alkstore_fire_schedules(n) VALUES (3);
+SELECT DISTINCT queue FROM alkstore_jobs ORDER BY 1;
+--> a
+--> b
+--> c
+
+-- [catch-up] merge ignores a job in the previous queue
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, catch_up) VALUES ('s', '@every 10s', 's', '0', 'merge');
+UPDATE test_clock SET now = 110;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, catch_up) VALUES ('s', '@every 10s', 't', '0', 'merge');
+UPDATE test_clock SET now = 120;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+SELECT queue, run_at FROM alkstore_jobs ORDER BY queue, job_id;
+--> s|110
+--> t|120
+
+-- [catch-up] a deduplicated run does not adopt another schedule's job
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, unique_key)
+  VALUES ('a', 'c', 'q', '0', '[110]', 'k');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, unique_key, catch_up)
+  VALUES ('b', '@every 10s', 'q', '0', 'k', 'latest');
+UPDATE test_clock SET now = 110;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+UPDATE test_clock SET now = 120;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+SELECT job_id FROM alkstore_jobs;
+--> 1
+
+-- [trigger-schedule] a job that is triggered in the second of a planned run is not that run
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, payloads)
+  VALUES ('s', 'c', 's', '0', '[100]', '[1]');
+INSERT INTO alkstore_trigger_schedule(name) VALUES ('s');
+SELECT CAST(payload AS text) FROM alkstore_jobs;
+--> 0
+SELECT name, run_at FROM alkstore_planned_runs ORDER BY 1, 2;
+--> s|100
+
+-- [start-at] an interval with a start_at does not keep the next run of a calendar
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('s', 'c', 's', '0', '[101]');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, start_at) VALUES ('s', '@every 10s', 's', '0', 105);
+SELECT name, next_run_at FROM alkstore_schedules ORDER BY 1;
+--> s|105
