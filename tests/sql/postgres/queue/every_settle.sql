@@ -1,6 +1,6 @@
 -- The rules of settling, through every call that implements them.
 BEGIN;
-SELECT plan(22);
+SELECT plan(24);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -322,6 +322,31 @@ SELECT pg_temp.advance(1);
 SELECT pg_temp.claim(9);
 SELECT pg_temp.expect($$ SELECT DISTINCT attempts FROM ids LEFT JOIN alkstore.jobs USING (queue, job_id) $$, '2');
 SELECT pg_temp.verdict('[heartbeat] every heartbeat protects the job for exactly its visibility timeout');
+
+SELECT pg_temp.start('ack', 'fail', 'retry');
+SELECT pg_temp.enqueue(1, $$ serial_key => 'a' $$);
+SELECT pg_temp.enqueue(2, $$ serial_key => 'a' $$);
+SELECT pg_temp.enqueue(3, $$ serial_key => 'b', max_attempts => 1 $$);
+SELECT pg_temp.enqueue(4, $$ serial_key => 'b' $$);
+SELECT pg_temp.claim(9);
+SELECT pg_temp.advance(300);
+SELECT pg_temp.settle(3, 1);
+SELECT pg_temp.claim(9);
+SELECT pg_temp.expect($$
+  SELECT DISTINCT job, condition, attempts FROM ids LEFT JOIN alkstore.jobs USING (queue, job_id) WHERE job <> 3 ORDER BY 1 $$,
+  '1|processing|1', '2|waiting|0', '4|processing|1');
+SELECT pg_temp.verdict('[serial-key] every call that ends a job unblocks only its own key, also in the last second of the lease');
+
+SELECT pg_temp.start('retry', 'release', 'decline');
+SELECT pg_temp.enqueue(1);
+SELECT pg_temp.claim(9);
+SELECT pg_temp.settle(1, 1, delay_s => 0);
+SELECT pg_temp.advance(-1);
+SELECT pg_temp.claim(9);
+SELECT pg_temp.expect($$
+  SELECT DISTINCT attempts FROM ids LEFT JOIN alkstore.jobs USING (queue, job_id) $$,
+  '2');
+SELECT pg_temp.verdict('[claim-ready] a job that any call returns with a delay of 0 stays ready when the clock steps back');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -336,3 +336,30 @@ UPDATE test_clock SET now = now + 1;
 INSERT INTO claim VALUES (9);
 SELECT DISTINCT attempts FROM ids LEFT JOIN alkstore_jobs USING (queue, job_id);
 --> 2
+
+-- [serial-key] every call that ends a job unblocks only its own key, also in the last second of the lease
+.read tests/sql/sqlite/queue/_every_call.sql
+INSERT INTO start VALUES ('ack'), ('fail'), ('retry');
+INSERT INTO enqueue(job, serial_key) VALUES (1, 'a');
+INSERT INTO enqueue(job, serial_key) VALUES (2, 'a');
+INSERT INTO enqueue(job, serial_key, max_attempts) VALUES (3, 'b', 1);
+INSERT INTO enqueue(job, serial_key) VALUES (4, 'b');
+INSERT INTO claim VALUES (9);
+UPDATE test_clock SET now = now + 300;
+INSERT INTO settle(job, attempt) VALUES (3, 1);
+INSERT INTO claim VALUES (9);
+SELECT DISTINCT job, condition, attempts FROM ids LEFT JOIN alkstore_jobs USING (queue, job_id) WHERE job <> 3 ORDER BY 1;
+--> 1|processing|1
+--> 2|waiting|0
+--> 4|processing|1
+
+-- [claim-ready] a job that any call returns with a delay of 0 stays ready when the clock steps back
+.read tests/sql/sqlite/queue/_every_call.sql
+INSERT INTO start VALUES ('retry'), ('release'), ('decline');
+INSERT INTO enqueue(job) VALUES (1);
+INSERT INTO claim VALUES (9);
+INSERT INTO settle(job, attempt, delay_s) VALUES (1, 1, 0);
+UPDATE test_clock SET now = now - 1;
+INSERT INTO claim VALUES (9);
+SELECT DISTINCT attempts FROM ids LEFT JOIN alkstore_jobs USING (queue, job_id);
+--> 2
