@@ -20,9 +20,11 @@ SELECT pg_temp.expect($$
   '1|waiting', '2|processing', '3|dead', '5|ready', '6|ready', '7|processing');
 CREATE TEMP TABLE others AS
 SELECT q.column1 AS queue, j.column1 AS job_id
-FROM (VALUES ('p'), ('p/tenant=a'), ('q'), ('q/tenant=A'), ('q/tenant=ab')) q, (VALUES (1), (2), (3), (4), (5), (6), (7)) j;
+FROM (VALUES ('p'), ('p/tenant=a'), ('q'), ('q/tenant=A'), ('q/tenant=ab'), ('no-history')) q, (VALUES (1), (2), (3), (4), (5), (6), (7)) j;
 CREATE TEMP TABLE wrong AS
 SELECT c.queue AS own_queue, kind, call, o.*, 1 AS attempt FROM calls c, others o WHERE has_history AND job_id IN (2, 7);
+-- A result requires history.
+DELETE FROM wrong WHERE queue = 'no-history' AND call LIKE '%result%';
 SELECT pg_temp.expect_effect($$
   string_agg(w::text, ', ') FILTER (WHERE pg_temp.accepts(c, w.queue, w.job_id, w.attempt) IS NOT FALSE)
   FROM wrong w JOIN calls c ON c.queue = w.own_queue $$,

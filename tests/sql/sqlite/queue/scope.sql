@@ -23,9 +23,11 @@ SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 --> 7|processing
 CREATE TEMP TABLE others AS
 SELECT q.column1 AS queue, j.column1 AS job_id
-FROM (VALUES ('p'), ('p/tenant=a'), ('q'), ('q/tenant=A'), ('q/tenant=ab')) q, (VALUES (1), (2), (3), (4), (5), (6), (7)) j;
+FROM (VALUES ('p'), ('p/tenant=a'), ('q'), ('q/tenant=A'), ('q/tenant=ab'), ('no-history')) q, (VALUES (1), (2), (3), (4), (5), (6), (7)) j;
 CREATE TEMP TABLE wrong AS
 SELECT kind, call, o.*, 1 AS attempt FROM calls c, others o WHERE has_history AND job_id IN (2, 7);
+-- A result requires history.
+DELETE FROM wrong WHERE queue = 'no-history' AND call LIKE '%result%';
 .read tests/sql/sqlite/queue/_rejected.sql
 CREATE TEMP TABLE jobs_before AS SELECT * FROM alkstore_jobs;
 INSERT INTO alkstore_cancel(queue, job_id) SELECT queue, job_id FROM others RETURNING job_id;
