@@ -1,7 +1,7 @@
 -- A call ignores the rows that meet all but one of its conditions.
 BEGIN;
 SET LOCAL jit = off;
-SELECT plan(10);
+SELECT plan(11);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -152,6 +152,15 @@ SELECT pg_temp.expect($$ SELECT alkstore.unsubscribe('s', 'c') $$, 'false');
 SELECT pg_temp.expect($$ SELECT alkstore.save_offset('s', 'c', 0) $$, 'false');
 SELECT pg_temp.expect($$ SELECT c FROM unnest(ARRAY['a', 'b', 'c']) c, alkstore.read_stream('s', c) $$, 'b');
 SELECT pg_temp.verdict('[subscribe] each call affects only the named consumer');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.enqueue('q/tenant=a', payload => '0', delay_s => 1);
+SELECT alkstore.claim_next('q', worker_id => 'w', instance => 'i', request => 1);
+SELECT pg_temp.set_now(to_timestamp(101));
+SELECT alkstore.claim_next('q', worker_id => 'w', instance => 'i', request => 1);
+SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs $$, 'processing');
+SELECT pg_temp.verdict('[find-claims] an empty claim of a queue with tenants does not use its request number');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -153,3 +153,12 @@ INSERT INTO alkstore_save_offset(stream, consumer, event_offset) VALUES ('s', 'c
 --> (no rows)
 SELECT consumer FROM alkstore_unread;
 --> b
+
+-- [find-claims] an empty claim of a queue with tenants does not use its request number
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q/tenant=a', '0', 1);
+INSERT INTO alkstore_claim_next(queue, worker_id, instance, request) VALUES ('q', 'w', 'i', 1);
+UPDATE test_clock SET now = 101;
+INSERT INTO alkstore_claim_next(queue, worker_id, instance, request) VALUES ('q', 'w', 'i', 1);
+SELECT condition FROM alkstore_jobs;
+--> processing
