@@ -1,7 +1,7 @@
 -- A call ignores the rows that meet all but one of its conditions.
 BEGIN;
 SET LOCAL jit = off;
-SELECT plan(11);
+SELECT plan(12);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -161,6 +161,15 @@ SELECT pg_temp.set_now(to_timestamp(101));
 SELECT alkstore.claim_next('q', worker_id => 'w', instance => 'i', request => 1);
 SELECT pg_temp.expect($$ SELECT condition FROM alkstore.jobs $$, 'processing');
 SELECT pg_temp.verdict('[find-claims] an empty claim of a queue with tenants does not use its request number');
+
+SELECT pg_temp.fresh();
+SELECT pg_temp.set_now(to_timestamp(100));
+SELECT alkstore.enqueue('q/tenant=a', payload => '0', delay_s => 1);
+SELECT alkstore.enqueue('q/tenant=b', payload => '0', delay_s => 1);
+-- A claim in the next second could have moved the jobs to the ready index.
+UPDATE alkstore._job SET ready = true;
+SELECT pg_temp.expect($$ SELECT alkstore.active_tenants('q') $$);
+SELECT pg_temp.verdict('[active-tenants] a job that was due is not a backlog after the clock steps back');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -162,3 +162,12 @@ UPDATE test_clock SET now = 101;
 INSERT INTO alkstore_claim_next(queue, worker_id, instance, request) VALUES ('q', 'w', 'i', 1);
 SELECT condition FROM alkstore_jobs;
 --> processing
+
+-- [active-tenants] a job that was due is not a backlog after the clock steps back
+UPDATE test_clock SET now = 100;
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q/tenant=a', '0', 1);
+INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q/tenant=b', '0', 1);
+-- A claim in the next second could have moved the jobs to the ready index.
+UPDATE __alkstore_job_2 SET ready = 1;
+SELECT tenant_queue FROM alkstore_active_tenants;
+--> (no rows)
