@@ -1,6 +1,6 @@
 -- recover_claims
 BEGIN;
-SELECT plan(4);
+SELECT plan(5);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -33,6 +33,15 @@ SELECT pg_temp.expect($$ SELECT alkstore.recover_claims('q', worker_id => 'share
 SELECT pg_temp.expect($$ SELECT alkstore.recover_claims('q', worker_id => 'shared', job_id => 1, attempt => 1) $$, '1');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.jobs WHERE condition = 'lapsed' ORDER BY job_id $$, '1');
 SELECT pg_temp.verdict('[recover-claims] job_id and attempt select one claim');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', payload => '0', visibility_timeout_s => s) FROM unnest(ARRAY[5, 10]) s;
+SELECT alkstore.claim('q', worker_id => 'dead', n => 2);
+SELECT pg_temp.advance(10);
+SELECT pg_temp.expect($$ SELECT alkstore.recover_claims('q', worker_id => 'dead') $$, '1');
+SELECT pg_temp.expect($$ SELECT alkstore.recover_claims('q', worker_id => 'dead', job_id => 1) $$, '0');
+SELECT pg_temp.expect($$ SELECT claim_expires_at FROM alkstore.jobs ORDER BY job_id $$, '1000000005', '1000000009');
+SELECT pg_temp.verdict('[recover-claims] a claim is ended through its last second, and a lapsed one stays as it is');
 
 SELECT pg_temp.fresh();
 SELECT pg_temp.expect_effect($$ alkstore.recover_claims('', worker_id => 'w') $$, 'AK001, untouched');
