@@ -4,7 +4,7 @@
 -- IDs, fill the first window except for its last place.
 BEGIN;
 SET LOCAL jit = off;  -- the helper tables have no statistics, so their joins look expensive
-SELECT plan(17);
+SELECT plan(19);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -241,6 +241,25 @@ SELECT pg_temp.expect($$ SELECT *
   FROM alkstore.trim_stream('s', event_offset => (SELECT alkstore.last_offset('s') - 2), n => 1) $$, '0');
 SELECT pg_temp.expect($$ SELECT min(CAST(payload AS text)) FROM alkstore.read_stream('s', after => 0) $$, '7');
 SELECT pg_temp.verdict('[trim] steps of any size delete up to the same event');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit('q/tenant=a', concurrency => 1);
+SELECT alkstore.pause('q/tenant=a');
+SELECT pg_temp.expect($$ SELECT deleted, done FROM alkstore.erase_tenant('a', n => 2) $$, '2|false');
+SELECT pg_temp.expect($$ SELECT deleted, done FROM alkstore.erase_tenant('a', n => 2) $$, '0|true');
+SELECT pg_temp.verdict('[erase-tenant] a call that deletes n records is not done, even if the last is a setting');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', payload => '1');
+SELECT alkstore.enqueue_batch('c', '[2, 3]');
+SELECT alkstore.add_children('p', 1, 'c', '{2, 3}');
+SELECT alkstore.fail('c', job_id, 1) FROM alkstore.claim('c', 'w', 2);
+SELECT alkstore.fail('p', job_id, 1) FROM alkstore.claim('p', 'w');
+SELECT alkstore.revive('c', 3);
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1, n => 0) $$, '0|false');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1) $$, '1|true');
+SELECT pg_temp.expect($$ SELECT * FROM alkstore.cancel_batch('p', 1, n => 0) $$, '0|true');
+SELECT pg_temp.verdict('[cancel-batch] a dead parent is done once only ended children are left');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -289,3 +289,31 @@ SELECT * FROM alkstore_trimmed;
 --> 0
 SELECT min(CAST(payload AS text)) FROM alkstore_events;
 --> 7
+
+-- [erase-tenant] a call that deletes n records is not done, even if the last is a setting
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q/tenant=a', 1);
+INSERT INTO alkstore_pause(queue) VALUES ('q/tenant=a');
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 2);
+SELECT deleted, done FROM alkstore_deleted;
+--> 2|0
+INSERT INTO alkstore_erase_tenant(tenant, n) VALUES ('a', 2);
+SELECT deleted, done FROM alkstore_deleted;
+--> 0|1
+
+-- [cancel-batch] a dead parent is done once only ended children are left
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('c', '2'), ('c', '3');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2), ('p', 1, 'c', 3);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 2);
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('c', 2, 1), ('c', 3, 1);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('c', 3);
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
+SELECT * FROM alkstore_cancelled;
+--> 0|0
+INSERT INTO alkstore_cancel_batch(queue, job_id) VALUES ('p', 1);
+SELECT * FROM alkstore_cancelled;
+--> 1|1
+INSERT INTO alkstore_cancel_batch(queue, job_id, n) VALUES ('p', 1, 0);
+SELECT * FROM alkstore_cancelled;
+--> 0|1
