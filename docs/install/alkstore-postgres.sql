@@ -73,8 +73,8 @@ BEGIN
           _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey, _receipt_kept,
           _receipt_pkey, _schedule_detail_pkey, _schedule_due, _schedule_pkey, _schedule_state_pkey, _setting_pkey,
           _status_parent, _status_pkey, _status_prune, _task_activity_age, _task_activity_pkey, _turn_pkey}'::pg_catalog.name[]),
-        ('type', '{child_result, claim_result, claimed_job, fired_schedule, job_status, parent_job, settled_job,
-          stream_event}'::pg_catalog.name[]),
+        ('type', '{_admission, _picked, _rotation, child_result, claim_result, claimed_job, fired_schedule, job_status,
+          parent_job, settled_job, stream_event}'::pg_catalog.name[]),
         ('view', '{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_failing,
           _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules,
           _doctor_server, _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death,
@@ -89,32 +89,36 @@ BEGIN
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job, _write_limit,
           _write_schedule}'::pg_catalog.name[]),
-        ('function', '{_acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit, _admit_shared,
-          _advance_job_ids, _advance_sequence, _advance_stream_sequences, _allowance, _alone, _anonymize_children,
-          _awaited_results, _backoff_s, _base_queue, _begin, _bury, _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked,
-          _cancel_unstarted, _channel, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations,
-          _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload,
-          _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim,
-          _claim_shares, _claim_turns, _count_backlog, _cut, _decline, _delete_attempts, _delete_ended_batches,
-          _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _empty_batch, _end_claims, _end_keyed,
-          _end_statuses, _end_tracked, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial,
-          _erase_settings, _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed,
-          _forget_children, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_live_child, _has_settings, _history_s,
-          _hold_parents, _in_step, _interval_s, _is_mostly_dead, _is_of_tenant, _is_outdated, _is_unchecked, _is_within_batch,
-          _keep_grants_in_dumps, _keep_predecessors, _lane_key, _latest_receipt, _leave, _limit_key, _lock_keyed, _lock_to_end,
-          _lock_to_end, _lock_tracked, _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _may_notify,
-          _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn, _needs_write, _next_planned, _next_turns,
-          _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_status, _opens_at, _outbox_queue,
-          _pages_read, _parent_queue_form, _pick, _pick_from_mark, _pick_from_mark, _pick_merged, _pick_slowly, _pin_shard,
+        ('function', '{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit,
+          _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_sequence, _advance_stream_sequences,
+          _allowance, _alone, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin, _bury, _bury_exhausted,
+          _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel, _charge_limits, _charge_shares, _check_batch,
+          _check_calendar, _check_count, _check_dump, _check_durations, _check_histogram, _check_limit, _check_name,
+          _check_offset, _check_option, _check_options, _check_payload, _check_public_name, _check_request, _check_serial,
+          _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim, _claim_shares, _claim_turns, _count_backlog, _cut,
+          _deal_shares, _decline, _delete_attempts, _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs,
+          _doctor_sequences, _drop_spent, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns,
+          _ends_call, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings,
+          _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed, _forget_children,
+          _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
+          _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead,
+          _is_of_tenant, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
+          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
+          _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _max_passed,
+          _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn, _needs_choice, _needs_write,
+          _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_status,
+          _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _pick, _pick_after_mark, _pick_from_mark,
+          _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares, _pick_slowly, _pick_with_due, _pin_shard,
           _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
           _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
-          _record_attempts, _record_batches, _record_cancelled, _record_skips, _refuse_name, _refuse_write, _rejoin,
-          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
-          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_until, _sample_backlog, _save_schedule,
-          _scan_tenants, _send_notices, _set_mark, _settled_offset, _shared_name, _shorten_walk, _stop_row, _store_keys,
-          _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired,
-          _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn,
-          _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _with_key, _write_dead_job,
+          _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write,
+          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
+          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
+          _save_rotation, _save_schedule, _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name,
+          _short_scan, _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations,
+          _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children,
+          _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed,
+          _wake_key, _wake_requested, _wake_tenant, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
           _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
           active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
           claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
@@ -1352,6 +1356,18 @@ CREATE TABLE IF NOT EXISTS @alkstore@._paused_queue (
   queue text COLLATE "C" PRIMARY KEY
 );
 
+CREATE OR REPLACE FUNCTION @alkstore@._has_pauses() RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$ SELECT pg_relation_size('@alkstore@._paused_queue'::regclass, 'main') > 0 $$;
+
+-- A tenant is also paused by its base queue.
+CREATE OR REPLACE FUNCTION @alkstore@._is_paused(name text) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM @alkstore@._paused_queue p WHERE p.queue IN (name, @alkstore@._base_queue(name)));
+END $$;
+
 CREATE OR REPLACE FUNCTION @alkstore@.pause(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
@@ -1929,6 +1945,68 @@ BEGIN
     held = CASE WHEN l.concurrency IS NULL THEN '{}' ELSE _record_admitted.held || picked END
   WHERE l.ctid = coalesce(limit_row, (SELECT q.ctid FROM @alkstore@._queue_limit q WHERE q.queue = _record_admitted.queue))
     AND l.queue IS NOT DISTINCT FROM _record_admitted.queue AND coalesce(l.concurrency, l.rate) IS NOT NULL;
+END $$;
+
+-- False if no queue has ever had a limit. pause.sql explains the size check.
+CREATE OR REPLACE FUNCTION @alkstore@._has_limits() RETURNS boolean
+LANGUAGE sql VOLATILE
+AS $$ SELECT pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') > 0 $$;
+
+-- The fields are the results of _admit_shared (shared_limit.sql), in the same order.
+DO $$
+BEGIN
+  CREATE TYPE @alkstore@._admission AS (
+    wanted      bigint,  -- how many jobs the claim may take
+    limit_row   tid,  -- NULL on a queue without limits
+    shared_row  tid,  -- NULL without a shared limit
+    moment      timestamptz,  -- the time after any wait
+    held        bigint[],  -- the jobs that hold a slot, or NULL without a concurrency limit
+    shared_held bigint[],  -- the same for a shared limit
+    reason      text  -- why `wanted` was lowered
+  );
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists
+END $$;
+COMMENT ON TYPE @alkstore@._admission IS 'Internal: what the limits of a queue allow one claim.';
+
+-- Applies whichever limits the queue has: its own, inherited or shared.
+CREATE OR REPLACE FUNCTION @alkstore@._admit_claim(name text, wanted bigint, capacity bigint, moment timestamptz)
+RETURNS @alkstore@._admission
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  limit_row tid;
+  shared_row tid;
+  own record;
+BEGIN
+  SELECT l.ctid INTO limit_row FROM @alkstore@._queue_limit l WHERE l.queue = name;
+  IF NOT FOUND AND strpos(name, '/tenant=') = 0 THEN  -- a tenant may inherit limits
+    RETURN ROW(wanted, NULL, NULL, moment, NULL, NULL, NULL)::@alkstore@._admission;
+  END IF;
+  IF wanted > capacity AND @alkstore@._may_prefetch_slots(name) THEN
+    capacity := wanted;
+  END IF;
+  SELECT l.ctid INTO shared_row FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(name);
+  IF FOUND THEN
+    RETURN @alkstore@._admit_shared(name, capacity, wanted, limit_row, shared_row);
+  END IF;
+  own := @alkstore@._admit(name, capacity, wanted, limit_row);
+  RETURN ROW(own.wanted, own.limit_row, NULL, own.moment, own.held, NULL, own.reason)::@alkstore@._admission;
+END $$;
+
+-- Charges the picked jobs to the queue's own limits and to its shared limit.
+CREATE OR REPLACE FUNCTION @alkstore@._charge_limits(
+  queue text, moment timestamptz, admitted @alkstore@._admission, picked bigint[])
+RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF admitted.limit_row IS DISTINCT FROM admitted.shared_row THEN
+    PERFORM @alkstore@._record_admitted(queue, moment, admitted.held, picked, admitted.limit_row);
+  END IF;
+  IF admitted.shared_row IS NOT NULL THEN
+    PERFORM @alkstore@._record_admitted(
+      @alkstore@._shared_name(queue), moment, admitted.shared_held, picked, admitted.shared_row);
+  END IF;
 END $$;
 
 -- set_history and set_dead_notice store a queue's settings, and the view queue_settings shows them. history.sql and bury.sql
@@ -2999,7 +3077,7 @@ BEGIN
       parks := FOUND;
     END IF;
     IF parks THEN
-      -- With a due_at that has passed, _pick_merged would select the parent again if it was among the due jobs.
+      -- With a due_at that has passed, _pick_with_due would select the parent again if it was among the due jobs.
       UPDATE @alkstore@._job j SET ready = NULL, due_at = 'infinity' WHERE j.id = parent;
     ELSE
       -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
@@ -3949,6 +4027,35 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 Example:
   SELECT job_id, added FROM alkstore.enqueue_once(''emails'', ''event-7'', ''{"to": 7}'');';
 
+-- The rules that all claims share. The planner inlines them. They take a job's columns and not its row, because the
+-- row type has another name on a Citus node.
+
+-- A job must run alone if one of its claims has lapsed and it has one attempt left. It may be crashing its workers.
+CREATE OR REPLACE FUNCTION @alkstore@._runs_alone(
+  lapsed boolean, claim_expires_at timestamptz, attempts bigint, released bigint, max_attempts bigint)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT (lapsed OR claim_expires_at IS NOT NULL) AND max_attempts - attempts + released = 1 $$;
+
+-- True if _choose (choose.sql) must decide whether a picked job may start, and otherwise false or NULL.
+CREATE OR REPLACE FUNCTION @alkstore@._needs_choice(
+  lapsed boolean, claim_expires_at timestamptz, attempts bigint, released bigint, max_attempts bigint,
+  unique_key text, serial_key text, gated boolean, prefetches boolean)
+RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT @alkstore@._runs_alone(lapsed, claim_expires_at, attempts, released, max_attempts)
+    OR unique_key IS NOT NULL
+    OR serial_key IS NOT NULL
+    OR gated  -- it has children
+    OR prefetches AND max_attempts = 1  -- a crash could use up its only attempt before it starts
+$$;
+
+-- A scan is long if it reads more than 3 pages for each job, plus a margin of 25 for each queue (walk.sql).
+CREATE OR REPLACE FUNCTION @alkstore@._is_long_scan(pages bigint, jobs int, queues int) RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT pages > 25 * queues + 3 * jobs $$;
+
 -- Slow path of claim: after a long scan ("walk") of the ready index, makes the next one shorter. claim.sql has the overview.
 --
 -- Changes: _job (ready), the session setting that holds the marks, and whatever _promote changes.
@@ -4244,7 +4351,6 @@ DECLARE
   keys_may_wait boolean := current_setting('alkstore._prefetch_keys', true) IS NOT DISTINCT FROM 'on';  -- claim_with_key_prefetch.sql
   can_all_wait boolean;
 BEGIN
-  picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
   -- conflict with the one that the fast path took, but it does conflict with FOR UPDATE.
   -- The same statement detects the common case, in which every job is the head of its serial_key and none must run alone.
@@ -4259,7 +4365,7 @@ BEGIN
   INTO free, keyed, can_all_start, parents, can_all_wait
   FROM (
     SELECT j.id, j.serial_key, j.gated, j.max_attempts, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
-      (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
+      @alkstore@._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone
     FROM @alkstore@._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
@@ -4359,7 +4465,7 @@ BEGIN
         END AS fits
         FROM (
           SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
-            (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
+            @alkstore@._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone,
             (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts > 1 AS may_wait,
             j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
           FROM @alkstore@._job j WHERE j.id = ANY (picked)) p) f
@@ -4381,75 +4487,147 @@ BEGIN
   END IF;
 END $$;
 
--- Slow path of claim: picks jobs when the first entries of the ready index are not enough. claim.sql has the overview.
+-- The stopped_by of a claim that ends before this job.
+CREATE OR REPLACE FUNCTION @alkstore@._why_refused(job_id bigint) RETURNS text
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  is_alone boolean;
+BEGIN
+  SELECT @alkstore@._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) INTO is_alone
+  FROM @alkstore@._job j WHERE j.id = job_id;
+  RETURN CASE WHEN is_alone THEN 'alone' ELSE 'capacity' END;
+END $$;
+
+-- The step of a claim that picks jobs: it locks them and collects their IDs. claim.sql has the overview.
 --
 -- Changes: only the session's mark (walk.sql). The functions that it calls change _job, _keyed_job and _dead_job.
 -- Locks: rows of _job in claim order, then rows of _keyed_job through _choose. Locked rows are skipped.
---
--- Problem: due jobs outside the ready index may come first in claim order, and _choose may reject picked jobs. The claim must
---   still return the best jobs that can start.
--- Approach: _pick_slowly gets the due jobs from _promote, merges them with the ready index, and passes the result to _choose.
---   If _choose asks for another round, it picks again and leaves out the serial keys that have no job to start.
--- Bound: all rounds share a budget of 10,000 jobs that _choose may block. When the budget is spent, one last round reads at most
---   100,000 entries of the ready index.
 
--- Locks the next `wanted` jobs in claim order and returns their IDs, negated as described in claim.sql. The candidates are the
--- jobs in `due` and those in the ready index, after `mark` if one is given. Jobs whose serial_key is in `passed` are left out.
--- At most max_rows entries of the index are read; NULL means no limit.
---
--- Unlike the fast path, this locks FOR UPDATE, so it skips the jobs that _choose rejected because of a FOR KEY SHARE lock.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_merged(
-  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint)
-RETURNS bigint[]
-LANGUAGE plpgsql VOLATILE
-AS $$
+DO $$
 BEGIN
-  -- The two sorted branches are merged lazily, so the scan and the locking stop as soon as enough jobs are found.
-  RETURN ARRAY(
-    SELECT l.id
-    FROM (
-      (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM @alkstore@._job j
-       WHERE j.queue = _pick_merged.queue AND j.ready
-         -- Without a mark, the scan starts at the beginning: -2147483648 is less than any negated priority.
-         AND (-j.priority, j.run_at, j.id) > (
-           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
-       ORDER BY -j.priority, j.run_at, j.id
-       LIMIT max_rows)
-      UNION ALL
-      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
-      (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM @alkstore@._job j
-       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
-       ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
-      ORDER BY rank, run_at, id) m
-    CROSS JOIN LATERAL (
-      SELECT CASE
-        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-        ELSE j.id
-      END AS id
-      FROM @alkstore@._job j
-      WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
-      FOR UPDATE SKIP LOCKED) l
-    WHERE (m.expires_at IS NULL OR m.expires_at >= moment)
-      AND (passed IS NULL OR m.serial_key IS NULL OR m.serial_key NOT IN (SELECT unnest(passed)))
-    LIMIT wanted);
+  CREATE TYPE @alkstore@._picked AS (
+    ids       bigint[],
+    attempts  bigint[],  -- the attempt that each job is about to get
+    longest_s bigint,  -- the longest visibility timeout
+    refused   bigint  -- the job before which the batch ends, because it does not fit `capacity` or `idle`
+  );
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists
 END $$;
+COMMENT ON TYPE @alkstore@._picked IS 'Internal: the jobs that a claim has locked.';
 
--- Returns the IDs of the jobs to claim, locked and no longer negated. `picked` is the result of the fast path, or NULL if jobs
--- outside the ready index are due. `pages` and `rows_read` are the values of the counters in walk.sql at the start of the claim.
--- If a job does not fit `capacity` or `idle`, its negated ID is appended. Those arguments have defaults because a claim
--- that is blocked during an upgrade resumes with its old function body, which omits them.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_slowly(
-  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
-  capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
-RETURNS bigint[]
+-- Locks up to `wanted` jobs that may start.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_jobs(
+  queue text, moment timestamptz, wanted bigint, capacity bigint, idle boolean, OUT picked @alkstore@._picked)
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  -- The starting values of the counters that measure the length of the scan (walk.sql).
+  pages bigint := @alkstore@._pages_read();
+  rows_read bigint := @alkstore@._rows_read();
+  needs_choice boolean;
+BEGIN
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN
+    picked := @alkstore@._pick_after_mark(queue, moment, wanted, pages, capacity, idle);
+    IF picked.ids <> '{}' OR picked.refused IS NOT NULL THEN
+      RETURN;  -- otherwise, only a scan from the beginning can show that the queue is empty
+    END IF;
+  END IF;
+
+  -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it
+  -- locks. The IDs are collected in an array, because a semi-join could run the locking subquery again and claim too
+  -- many jobs. FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
+  SELECT p.* INTO picked.ids, picked.attempts, picked.longest_s, needs_choice
+  FROM (
+    SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.attempt), max(l.visibility_timeout_s), bool_or(l.needs_choice)
+    FROM (
+      SELECT j.id, j.attempts + 1 AS attempt, j.visibility_timeout_s, @alkstore@._needs_choice(
+        j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+        wanted > capacity) AS needs_choice
+      FROM @alkstore@._job j
+      WHERE j.queue = _pick_jobs.queue AND j.ready
+        AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      ORDER BY -j.priority, j.run_at, j.id
+      LIMIT wanted
+      FOR NO KEY UPDATE SKIP LOCKED) l
+    OFFSET 0) p
+  WHERE NOT EXISTS (
+    SELECT FROM @alkstore@._job j WHERE j.queue = _pick_jobs.queue AND NOT j.ready AND j.due_at <= moment);
+
+  IF NOT FOUND OR needs_choice THEN
+    picked := @alkstore@._pick_in_rounds(queue, moment, wanted, picked.ids, NULL, pages, rows_read, capacity, idle);
+    picked := @alkstore@._with_attempts(picked);
+  ELSIF @alkstore@._is_long_scan(@alkstore@._pages_read() - pages, cardinality(picked.ids), 1) THEN
+    PERFORM @alkstore@._shorten_walk(
+      queue, moment, picked.ids, '{}', @alkstore@._pages_read() - pages, @alkstore@._rows_read() - rows_read);
+  END IF;
+END $$;
+
+-- Picks like the fast path, but starts after the session's mark (walk.sql), if the queue has one from this second. It
+-- does not check the due index, because the claim that set the mark promoted the jobs that are due in this second.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_after_mark(
+  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
+  OUT picked @alkstore@._picked)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  marks text := current_setting('alkstore._claim_mark');
+  mark bigint[] := @alkstore@._find_mark(marks, queue);
+  needs_choice boolean;
+  jobs int;
+BEGIN
+  IF NOT starts_with(marks, '{' || date_part('epoch', moment)::bigint::text || ',') THEN
+    PERFORM set_config('alkstore._claim_mark', '', false);
+    RETURN;
+  ELSIF mark IS NULL THEN
+    RETURN;
+  END IF;
+  SELECT array_agg(l.id), array_agg(l.attempt), max(l.visibility_timeout_s), bool_or(l.needs_choice)
+  INTO picked.ids, picked.attempts, picked.longest_s, needs_choice
+  FROM (
+    SELECT j.id, j.attempts + 1 AS attempt, j.visibility_timeout_s, @alkstore@._needs_choice(
+      j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+      wanted > capacity) AS needs_choice
+    FROM @alkstore@._job j
+    WHERE j.queue = _pick_after_mark.queue AND j.ready
+      AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
+    ORDER BY -j.priority, j.run_at, j.id
+    LIMIT wanted
+    FOR NO KEY UPDATE SKIP LOCKED) l;
+  IF needs_choice THEN
+    picked := @alkstore@._pick_in_rounds(queue, moment, wanted, picked.ids, mark, pages, NULL, capacity, idle);
+  END IF;
+  -- Moving the mark costs about as much as reading a few pages, so it waits for 8 pages more than the 2 for each job.
+  jobs := cardinality(picked.ids);
+  IF jobs > 0 AND picked.refused IS NULL AND @alkstore@._pages_read() - pages > 8 + 2 * jobs THEN
+    PERFORM @alkstore@._set_mark(queue, moment, picked.ids[jobs]);
+  END IF;
+  IF needs_choice THEN
+    picked := @alkstore@._with_attempts(picked);
+  END IF;
+END $$;
+
+-- The slow path. It returns only `ids`, in claim order, and `refused`. `picked` is a result of the fast path that needs
+-- a choice, or NULL if jobs outside the ready index are due. `pages` and `rows_read` are as in _pick_jobs.
+--
+-- Problem: due jobs outside the ready index may come first in claim order, and _choose may reject picked jobs. The
+--   claim must still return the best jobs that can start.
+-- Approach: get the due jobs from _promote, merge them with the ready index, and pass the result to _choose. If that
+--   asks for another round, pick again without the serial keys that have no job to start.
+-- Bound: all rounds share a budget of jobs that _choose may block. When it is spent, there is one last round.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_in_rounds(
+  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
+  capacity bigint, idle boolean)
+RETURNS @alkstore@._picked
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  needs_choice boolean := picked IS NOT NULL;
   due bigint[];
   passed text[];  -- serial keys that have no job to start
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
+  merged record;
   chosen record;
   refused bigint;
   left_over int;  -- how many picked jobs are not claimed because one did not fit
@@ -4462,13 +4640,16 @@ BEGIN
     left_over := 0;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
-        -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
-        SELECT p.due, pages + p.written INTO due, pages FROM @alkstore@._promote(queue, moment, 100) p;
+        -- A few due jobs stay in the due index. Adding `written` to the starting count excludes those pages.
+        SELECT p.due, pages + p.written INTO due, pages FROM @alkstore@._promote(queue, moment, few => 100) p;
       END IF;
-      picked := @alkstore@._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END, capacity);
-      pages_per_row := 2;  -- _pick_merged fetches each row a second time to lock it
+      merged := @alkstore@._pick_with_due(
+        queue, moment, wanted, mark, due, passed, capacity, max_rows => CASE WHEN is_last_round THEN 100000 END);
+      picked := merged.ids;
+      needs_choice := merged.needs_choice;
+      pages_per_row := 2;  -- _pick_with_due fetches each row a second time to lock it
     END IF;
-    IF 0 > ANY (picked) THEN
+    IF needs_choice THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - @alkstore@._pages_read();
       chosen := @alkstore@._choose(queue, moment, wanted, capacity, idle, picked, budget);
@@ -4486,56 +4667,67 @@ BEGIN
 
   pages := @alkstore@._pages_read() - pages;
   IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
-    queue := @alkstore@._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
-  ELSIF mark IS NULL AND pages > 25 + 3 * (cardinality(due || picked) + left_over) AND (refused IS NULL OR picked <> '{}') THEN
-    -- A long scan. If its first job did not fit, _shorten_walk would assume that the scan had read the whole index.
-    PERFORM @alkstore@._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (@alkstore@._rows_read() - rows_read));
+    PERFORM @alkstore@._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
+  ELSIF mark IS NULL AND @alkstore@._is_long_scan(pages, cardinality(due || picked) + left_over, 1)
+    AND (refused IS NULL OR picked <> '{}')  -- otherwise _shorten_walk would assume that the whole index was read
+  THEN
+    PERFORM @alkstore@._shorten_walk(
+      queue, moment, picked, due, pages, pages_per_row * (@alkstore@._rows_read() - rows_read));
   END IF;
-  RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
+  RETURN ROW(coalesce(picked, '{}'), NULL, NULL, refused)::@alkstore@._picked;
 END $$;
 
--- Picks like the fast path, but starts after the session's mark (walk.sql). It does not check the due index, because the claim
--- that set the mark promoted the jobs that are due in this second.
--- `picked` is NULL if the queue has no mark from this second, or if no job follows it. The caller then scans from the beginning,
--- since only that can show that the queue is empty. The other results are as in _claim, and `new_attempts` is NULL after a slow
--- path. `row_ids` is always NULL, which makes a claim of 0.9.0 to 0.12.0 that was blocked during an upgrade look up its jobs by ID.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_from_mark(
-  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
-  OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint)
+-- Locks the next `wanted` jobs in claim order. The candidates are the jobs in `due` and those in the ready index, after
+-- `mark` if one is given. Jobs whose serial_key is in `passed` are left out. At most max_rows entries of the index are
+-- read; NULL means no limit.
+--
+-- Unlike the fast path, this locks FOR UPDATE, so it skips the jobs that _choose rejected for a FOR KEY SHARE lock.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_with_due(
+  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], capacity bigint,
+  max_rows bigint, OUT ids bigint[], OUT needs_choice boolean)
 LANGUAGE plpgsql VOLATILE
 AS $$
-DECLARE
-  marks text := current_setting('alkstore._claim_mark');
-  mark bigint[] := @alkstore@._find_mark(marks, queue);
 BEGIN
-  row_ids := NULL;
-  IF NOT starts_with(marks, '{' || date_part('epoch', moment)::bigint::text || ',') THEN
-    PERFORM set_config('alkstore._claim_mark', '', false);
-    RETURN;
-  ELSIF mark IS NULL THEN
-    RETURN;
-  END IF;
-  SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-  INTO picked, new_attempts, longest_s
+  -- The two sorted branches are merged lazily, so the scan and the locking stop as soon as enough jobs are found.
+  SELECT coalesce(array_agg(p.id), '{}'), bool_or(p.needs_choice) INTO ids, needs_choice
   FROM (
-    SELECT j.attempts, j.visibility_timeout_s, CASE
-      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-      ELSE j.id
-    END AS id
-    FROM @alkstore@._job j
-    WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-      AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
-    ORDER BY -j.priority, j.run_at, j.id
-    LIMIT wanted
-    FOR NO KEY UPDATE SKIP LOCKED) l;
-  IF 0 > ANY (picked) THEN
-    new_attempts := NULL;
-    picked := nullif(@alkstore@._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
-  END IF;
-  -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
-  IF picked[cardinality(picked)] > 0 AND @alkstore@._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
-    PERFORM @alkstore@._set_mark(queue, moment, picked[cardinality(picked)]);
+    SELECT l.id, l.needs_choice
+    FROM (
+      (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM @alkstore@._job j
+       WHERE j.queue = _pick_with_due.queue AND j.ready
+         -- Without a mark, the scan starts at the beginning: -2147483648 is less than any negated priority.
+         AND (-j.priority, j.run_at, j.id) > (
+           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
+       ORDER BY -j.priority, j.run_at, j.id
+       LIMIT max_rows)
+      UNION ALL
+      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
+      (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM @alkstore@._job j
+       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
+       ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
+      ORDER BY rank, run_at, id) m
+    CROSS JOIN LATERAL (
+      SELECT j.id, @alkstore@._needs_choice(
+        j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+        wanted > capacity) AS needs_choice
+      FROM @alkstore@._job j
+      WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
+      FOR UPDATE SKIP LOCKED) l
+    WHERE (m.expires_at IS NULL OR m.expires_at >= moment)
+      AND (passed IS NULL OR m.serial_key IS NULL OR m.serial_key NOT IN (SELECT unnest(passed)))
+    LIMIT wanted) p;
+END $$;
+
+-- Fills in the fields that the slow path leaves out.
+CREATE OR REPLACE FUNCTION @alkstore@._with_attempts(INOUT picked @alkstore@._picked)
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  IF picked.ids <> '{}' THEN
+    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked.ids, picked.attempts, picked.longest_s
+    FROM @alkstore@._job j WHERE j.id = ANY (picked.ids);
   END IF;
 END $$;
 
@@ -4543,33 +4735,31 @@ END $$;
 --
 -- Changes: _job. The slow paths can also change _keyed_job and _dead_job. On a limited queue, also _queue_limit. With
 --   history, a lapsed claim is recorded in _attempt.
--- Locks: rows of _job in claim order, then rows of _keyed_job. Locked rows are skipped, so claims do not wait for each other,
---   except for 1 ms at a time when two of them start the same serial_key (choose.sql). On a limited queue, claims first take
---   turns on an advisory lock (admit.sql).
+-- Locks: rows of _job in claim order, then rows of _keyed_job. Locked rows are skipped, so claims do not wait for each
+--   other, except for 1 ms at a time when two of them start the same serial_key (choose.sql). On a limited queue,
+--   claims first take turns on an advisory lock (admit.sql).
 --
 -- Between enqueue and ack (tables.sql explains the columns and indexes):
 --   1. enqueue inserts the job into the ready index, or into the due index if it is delayed.
 --   2. claim increments attempts, sets claim_expires_at, and moves the job to the due index, due when the claim lapses.
---   3. heartbeat postpones that time, and ack deletes the job. retry and release make it pending again. All of them require
---      the current attempt number and a valid lease.
+--   3. heartbeat postpones that time, and ack deletes the job. retry and release make it pending again. All of them
+--      require the current attempt number and a valid lease.
 --   4. If the worker crashes, the job becomes due and a later claim takes it. There is no background process.
 --
--- The fast path has two statements. The first checks that nothing in the due index is due, and "picks" the first n jobs of the
--- ready index, which means that it locks them and collects their IDs. The second writes the leases. Claim order is priority
--- (highest first), run_at, ID.
+-- The fast path has two statements. The first checks that nothing in the due index is due, and "picks" the first n jobs
+-- of the ready index, which means that it locks them and collects their IDs. The second writes the leases. Claim order
+-- is priority (highest first), run_at, ID.
 --
 -- The slow paths handle the cases in which the first n entries are the wrong answer, or are expensive to reach:
---   promote.sql  Delayed jobs or lapsed claims are due. They are not in the ready index, but may come first in claim order.
---   choose.sql   A picked job has a key or children, must run alone or must not wait, so it may not be allowed to start.
---   walk.sql     The scan passed many dead index entries or expired jobs, which every later claim would have to pass too.
---   pick.sql     Calls the other three, and picks again when jobs were rejected.
--- Each slow path limits its work. Otherwise a claim could exceed statement_timeout, be rolled back, and leave the same work to
--- the next claim forever.
---
--- Negated IDs: in an array of picked jobs, a negative ID marks a job that _choose must examine. The job has a key or children, or it must
--- run alone because one of its claims lapsed and it has one attempt left, or it has only one attempt and the claim exceeds the
--- worker's capacity (claim_with_capacity.sql). The sign lets the fast path detect such jobs without a second query. pick.sql and
--- choose.sql repeat the condition. After _choose, only the last ID can be negative: it is the job that the batch stopped before.
+--   promote.sql  Delayed jobs or lapsed claims are due. They are not in the ready index, but may come first in claim
+--                order.
+--   choose.sql   A picked job has a key or children, must run alone or must not wait, so it may not be allowed to
+--                start.
+--   walk.sql     The scan passed many dead index entries or expired jobs, which every later claim would have to pass
+--                too.
+--   pick.sql     Has the fast path, calls the other three, and picks again when jobs were rejected.
+-- Each slow path limits its work. Otherwise a claim could exceed statement_timeout, be rolled back, and leave the same
+-- work to the next claim forever.
 
 DO $$
 BEGIN
@@ -4606,7 +4796,8 @@ COMMENT ON TYPE @alkstore@.claimed_job IS
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
   not include released claims, and it starts at 1 again after a revive.
-- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a rate.';
+- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a
+  rate.';
 
 DO $$
 BEGIN
@@ -4632,56 +4823,39 @@ BEGIN
 EXCEPTION WHEN duplicate_object THEN
 END $$;
 COMMENT ON TYPE @alkstore@.claim_result IS
-'A row of `claim_next` or `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
-and `stopped_by` are set.
+'A row of `claim_next` or `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in
+which only `queue` and `stopped_by` are set.
 
 - `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
   `alone`, `limit`, `shared_limit`, `locked`, `duplicate` or, from `claim_next`, `more`.';
 
--- The current code does not call _alone or _pick. A claim that is blocked during an upgrade from a release before 0.4.0 resumes
--- with its old function body, which calls them.
-CREATE OR REPLACE FUNCTION @alkstore@._alone(j @alkstore@._job) RETURNS boolean
-LANGUAGE sql IMMUTABLE
-AS $$ SELECT (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 $$;
-CREATE OR REPLACE FUNCTION @alkstore@._pick(j @alkstore@._job) RETURNS bigint
-LANGUAGE sql IMMUTABLE
-AS $$
-  SELECT CASE WHEN @alkstore@._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
-$$;
-
 -- The last row of a claim_with_capacity that stopped early.
 CREATE OR REPLACE FUNCTION @alkstore@._stop_row(queue text, reason text) RETURNS @alkstore@.claim_result
 LANGUAGE sql STABLE
-AS $$ SELECT json_populate_record(NULL::@alkstore@.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
+AS $$
+  SELECT json_populate_record(NULL::@alkstore@.claim_result, json_build_object('queue', queue, 'stopped_by', reason))
+$$;
 
--- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result. `capacity` is NULL
--- for claim and outbox_claim, which get no row with stopped_by. `instance` and `request` ask for a receipt (find_claims.sql).
-CREATE OR REPLACE FUNCTION @alkstore@._claim(queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint)
+-- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result.
+-- `capacity` is NULL for claim and outbox_claim, which get no row with stopped_by. `instance` and `request` ask for a
+-- receipt (find_claims.sql).
+CREATE OR REPLACE FUNCTION @alkstore@._claim(
+  queue text, worker_id text, n bigint, capacity bigint, idle boolean, instance text, request bigint)
 RETURNS SETOF @alkstore@.claim_result
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   moment timestamptz := @alkstore@._now();
-  wanted bigint := coalesce(_claim.n, 1);
-  -- The starting values of the counters that measure the length of the scan (walk.sql).
-  pages bigint := @alkstore@._pages_read();
-  rows_read bigint := @alkstore@._rows_read();
-  picked bigint[];
-  new_attempts bigint[];  -- the attempt that each picked job is about to get
-  longest_s bigint;  -- the longest visibility timeout of the picked jobs
-  marked record;
+  wanted bigint := coalesce(n, 1);
   receipt record;
+  admitted @alkstore@._admission;  -- all NULL on a queue without limits
+  picked @alkstore@._picked;
   epoch_s float8;
-  limit_row tid;  -- NULL on a queue without limits
-  held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
-  shared_row tid;  -- these two are the same for a shared limit (shared_limit.sql)
-  shared_held bigint[];
-  room bigint;  -- the capacity for limited jobs
   reason text;  -- why the claim returns fewer than n jobs
-  keep_s bigint;
-  recorded bigint[];
 BEGIN
   worker_id := @alkstore@._pin_shard(@alkstore@._check_name('worker_id', worker_id));
+
+  -- 1. Refuse a repeated request, or a paused queue.
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := @alkstore@._latest_receipt(queue, @alkstore@._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -4689,166 +4863,83 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
-  IF wanted <= 0 OR pg_relation_size('@alkstore@._paused_queue'::regclass, 'main') > 0 THEN
-    IF wanted <= 0 OR EXISTS (SELECT FROM @alkstore@._paused_queue p WHERE p.queue IN (_claim.queue, @alkstore@._base_queue(_claim.queue))) THEN
-      RETURN;
-    END IF;
-  END IF;
-  IF pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT l.ctid INTO limit_row FROM @alkstore@._queue_limit l WHERE l.queue = _claim.queue;
-    IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
-      room := CASE WHEN wanted > capacity AND @alkstore@._may_prefetch_slots(queue) THEN wanted ELSE capacity END;
-      SELECT l.ctid INTO shared_row FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(_claim.queue);
-      IF FOUND THEN
-        SELECT * INTO wanted, limit_row, shared_row, moment, held, shared_held, reason
-        FROM @alkstore@._admit_shared(_claim.queue, room, wanted, limit_row, shared_row);
-      ELSE
-        SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-        FROM @alkstore@._admit(_claim.queue, room, wanted, limit_row) a;
-      END IF;
-      IF wanted <= 0 THEN
-        IF capacity IS NOT NULL AND reason IS NOT NULL THEN
-          RETURN QUERY SELECT * FROM @alkstore@._stop_row(queue, reason);
-        END IF;
-        RETURN;
-      END IF;
-      pages := @alkstore@._pages_read();  -- the limit's reads are not part of the scan
-      rows_read := @alkstore@._rows_read();
-    END IF;
-  END IF;
-  -- After a long scan, the session has a mark that says where to start (walk.sql).
-  IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    marked := @alkstore@._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
-    picked := marked.picked;
-    new_attempts := marked.new_attempts;
-    longest_s := marked.longest_s;
-  END IF;
-
-  IF picked IS NULL THEN
-    -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
-    -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
-    -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    SELECT coalesce(p.ids, '{}'), p.new_attempts, p.longest_s INTO picked, new_attempts, longest_s
-    FROM (
-      SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-      FROM (
-        SELECT j.attempts, j.visibility_timeout_s, CASE
-          WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-          ELSE j.id
-        END AS id
-        FROM @alkstore@._job j
-        WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-        ORDER BY -j.priority, j.run_at, j.id
-        LIMIT wanted
-        FOR NO KEY UPDATE SKIP LOCKED) l
-      OFFSET 0) p (ids, new_attempts, longest_s)
-    WHERE NOT EXISTS (SELECT FROM @alkstore@._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
-    IF picked IS NULL OR 0 > ANY (picked) THEN
-      new_attempts := NULL;
-      picked := @alkstore@._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
-    ELSIF @alkstore@._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
-      PERFORM @alkstore@._shorten_walk(queue, moment, picked, '{}', @alkstore@._pages_read() - pages, @alkstore@._rows_read() - rows_read);
-    END IF;
-    IF picked = '{}' THEN
-      RETURN;
-    END IF;
-  END IF;
-  IF picked[cardinality(picked)] < 0 THEN
-    SELECT CASE
-      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 THEN 'alone'
-      ELSE 'capacity'
-    END INTO reason
-    FROM @alkstore@._job j WHERE j.id = -picked[cardinality(picked)];
-    picked := trim_array(picked, 1);
-    IF picked = '{}' THEN
-      RETURN QUERY SELECT * FROM @alkstore@._stop_row(queue, reason);
-      RETURN;
-    END IF;
-  ELSIF cardinality(picked) < wanted THEN
-    reason := NULL;  -- the jobs ran out before the limit did
-  END IF;
-
-  IF new_attempts IS NULL THEN
-    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
-    INTO picked, new_attempts, longest_s
-    FROM @alkstore@._job j WHERE j.id = ANY (picked);
-  END IF;
-
-  -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
-  -- before the wait could already have expired.
-  moment := @alkstore@._now();
-  epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
-  IF limit_row IS NOT NULL THEN
-    IF limit_row IS DISTINCT FROM shared_row THEN
-      PERFORM @alkstore@._record_admitted(queue, moment, held, picked, limit_row);
-    END IF;
-    IF shared_row IS NOT NULL THEN
-      PERFORM @alkstore@._record_admitted(@alkstore@._shared_name(queue), moment, shared_held, picked, shared_row);
-    END IF;
-  END IF;
-  IF 1 < ANY (new_attempts) AND @alkstore@._has_settings() THEN
-    keep_s := @alkstore@._history_s(queue);
-    IF keep_s IS NOT NULL THEN
-      -- A picked job that has a claim has lapsed, even if the clock has been set back since.
-      recorded := ARRAY(
-        SELECT j.id FROM @alkstore@._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
-      PERFORM @alkstore@._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
-    END IF;
-  END IF;
-  RETURN QUERY
-  UPDATE @alkstore@._job j SET
-    worker_id = _claim.worker_id,
-    claimed_at = moment,
-    attempts = j.attempts + 1,
-    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-    ready = false,
-    slot = CASE WHEN held IS NOT NULL THEN true END,
-    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
-    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
-  RETURNING
-    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
-  IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM @alkstore@._claim(queue, worker_id, n, capacity, idle, instance, request);
+  IF wanted <= 0 OR @alkstore@._has_pauses() AND @alkstore@._is_paused(queue) THEN
     RETURN;
   END IF;
-  IF instance IS NOT NULL THEN
-    instance := @alkstore@._write_receipt(queue, instance, request, receipt.replaced, picked, new_attempts, longest_s, moment);
+
+  -- 2. Ask the limits how many jobs may start.
+  IF @alkstore@._has_limits() THEN
+    admitted := @alkstore@._admit_claim(queue, wanted, capacity, moment);
+    wanted := admitted.wanted;
+    moment := admitted.moment;
+    reason := admitted.reason;
   END IF;
+
+  -- 3. Lock that many jobs.
+  IF wanted > 0 THEN
+    picked := @alkstore@._pick_jobs(queue, moment, wanted, capacity, idle);
+    IF picked.refused IS NOT NULL THEN
+      reason := @alkstore@._why_refused(picked.refused);
+    ELSIF cardinality(picked.ids) < wanted THEN
+      reason := NULL;  -- the jobs ran out before the limit did
+    END IF;
+  END IF;
+
+  -- 4. Lease them.
+  IF picked.ids <> '{}' THEN
+    moment := @alkstore@._now();  -- a lease starts after any wait for a table lock, such as that of an upgrade
+    IF admitted.limit_row IS NOT NULL THEN
+      PERFORM @alkstore@._charge_limits(queue, moment, admitted, picked.ids);
+    END IF;
+    IF 1 < ANY (picked.attempts) AND @alkstore@._has_settings() THEN
+      PERFORM @alkstore@._record_lapses(queue, moment, picked.ids);
+    END IF;
+    -- A copy of _lease (lease.sql), which `make lint` compares. The call would add 8% to a claim of one job.
+    epoch_s := date_part('epoch', moment);
+    RETURN QUERY
+    UPDATE @alkstore@._job j SET
+      worker_id = _claim.worker_id,
+      claimed_at = moment,
+      attempts = j.attempts + 1,
+      claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
+      ready = false,
+      slot = CASE WHEN admitted.held IS NOT NULL THEN true END,
+      due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
+      lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
+    WHERE j.id = ANY (picked.ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+    RETURNING
+      j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
+      j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+      j.attempts - j.released, admitted.limit_row IS NOT NULL, NULL::text;
+    IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
+      RETURN QUERY SELECT * FROM @alkstore@._claim(queue, worker_id, n, capacity, idle, instance, request);
+      RETURN;
+    END IF;
+    IF instance IS NOT NULL THEN
+      PERFORM @alkstore@._write_receipt(
+        queue, instance, request, receipt.replaced, picked.ids, picked.attempts, picked.longest_s, moment);
+    END IF;
+  END IF;
+
   IF capacity IS NOT NULL AND reason IS NOT NULL THEN
     RETURN QUERY SELECT * FROM @alkstore@._stop_row(queue, reason);
   END IF;
 END $$;
 
--- The current code does not call this form of _claim. A claim that is blocked during an upgrade from a release before 0.9.0 does, if
--- its jobs expire meanwhile, and it expects these columns.
-CREATE OR REPLACE FUNCTION @alkstore@._claim(queue text, worker_id text, n bigint) RETURNS SETOF @alkstore@.claimed_job
-LANGUAGE plpgsql VOLATILE
-AS $$
-BEGIN
-  RETURN QUERY
-  SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
-    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
-END $$;
-
-CREATE OR REPLACE FUNCTION @alkstore@.claim(queue text, worker_id text, n bigint DEFAULT 1) RETURNS SETOF @alkstore@.claimed_job
+CREATE OR REPLACE FUNCTION @alkstore@.claim(queue text, worker_id text, n bigint DEFAULT 1)
+RETURNS SETOF @alkstore@.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- A cached plan outlives the statistics that it was based on. These settings make every plan scan the index in order and stop
--- after n jobs, whatever the statistics say, and keep a high cost estimate from triggering JIT compilation in every call.
+-- A cached plan outlives the statistics that it was based on. These settings make every plan scan the index in order
+-- and stop after n jobs, whatever the statistics say, and keep a high cost estimate from triggering JIT compilation in
+-- every call.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 BEGIN
   queue := @alkstore@._check_public_name('queue', queue);
   RETURN QUERY
   SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
-    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
   FROM @alkstore@._claim(claim.queue, claim.worker_id, claim.n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
@@ -4868,6 +4959,54 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT job_id, attempt, payload FROM alkstore.claim(''emails'', ''worker-1'', 10);';
+
+-- The last step of a claim: leases the jobs that it has picked. claim.sql has the overview.
+--
+-- Changes: _job. With history, also _attempt.
+-- Locks: none. The caller has locked the jobs.
+
+-- Records the claims that new leases are about to replace, if the queue has history. A picked job that has a claim has
+-- lapsed, even if the clock has been set back since.
+CREATE OR REPLACE FUNCTION @alkstore@._record_lapses(queue text, moment timestamptz, picked bigint[]) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  keep_s bigint := @alkstore@._history_s(queue);
+  unexpired bigint[];
+BEGIN
+  IF keep_s IS NOT NULL THEN
+    unexpired := ARRAY(
+      SELECT j.id FROM @alkstore@._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+    PERFORM @alkstore@._record_attempts(unexpired, 'lapsed', NULL, moment, 'infinity', keep_s);
+  END IF;
+END $$;
+
+-- Leases the picked jobs that have not expired, and returns them in any order. `limited` names the queues that have a
+-- limit, and `with_slots` those that have a concurrency limit.
+CREATE OR REPLACE FUNCTION @alkstore@._lease(
+  picked bigint[], worker_id text, moment timestamptz, limited text[], with_slots text[])
+RETURNS SETOF @alkstore@.claim_result
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  epoch_s float8 := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
+BEGIN
+  RETURN QUERY
+  UPDATE @alkstore@._job j SET
+    worker_id = _lease.worker_id,
+    claimed_at = moment,
+    attempts = j.attempts + 1,
+    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
+    ready = false,
+    slot = CASE WHEN j.queue = ANY (with_slots) THEN true END,
+    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
+    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  RETURNING
+    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
+    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+    j.attempts - j.released, j.queue = ANY (limited), NULL::text;
+END $$;
 
 -- find_claims returns the jobs of a claim whose reply was lost, and keeps that claim from taking jobs later.
 --
@@ -5509,12 +5648,13 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.heartbeat(''emails'', 1, 1, 60);';
 
--- settle_batch acks, retries, fails, releases, declines or extends many claims of one queue, and skips those for which it would have to wait.
+-- settle_batch acks, retries, fails, releases, declines or extends many claims of one queue, and skips those for which
+-- it would have to wait.
 --
 -- Changes: the tables that ack, retry, fail, release and heartbeat change, and those of decline.sql.
--- Locks: the jobs' rows in _job. For each job that ends and has a serial_key, also its row in _keyed_job and the next job of that
---   key, and for a child the locks of _lock_tracked (children.sql).
---   All are taken with SKIP LOCKED before anything changes, so the calls that then do the work never wait.
+-- Locks: the jobs' rows in _job. For each job that ends and has a serial_key, also its row in _keyed_job and the next
+--   job of that key, and for a child the locks of _lock_tracked (children.sql). All are taken with SKIP LOCKED before
+--   anything changes, so the calls that then do the work never wait.
 
 DO $$
 BEGIN
@@ -5531,12 +5671,15 @@ COMMENT ON TYPE @alkstore@.settled_job IS
 -- Locks what it takes to delete or dead-letter these jobs, if their claims are valid at `moment`.
 --   locked         The IDs of the jobs for which it got every lock, in ascending order.
 --   row_ids        Their ctids, only for a settle_batch of 0.9.0 to 0.12.0 that was blocked during an upgrade.
---   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked job.
+--   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked
+--                  job.
 --   has_slot       Whether any of the jobs has a slot (admit.sql).
---   related        Those that belong to a batch (children.sql), or NULL. `fails` is true unless the jobs are being acked.
+--   related        Those that belong to a batch (children.sql), or NULL. `fails` is true unless the jobs are being
+--                  acked.
 CREATE OR REPLACE FUNCTION @alkstore@._lock_to_end(
   queue text, job_ids bigint[], attempts bigint[], moment timestamptz, fails boolean,
-  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[])
+  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean,
+  OUT related bigint[])
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
@@ -5547,8 +5690,8 @@ DECLARE
   blocked bigint[];
 BEGIN
   -- FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket is a binary
-  -- search, so it can miss IDs that are out of order. The second scan then finds them.
+  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket
+  -- is a binary search, so it can miss IDs that are out of order. The second scan then finds them.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(2 * cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
@@ -5558,7 +5701,8 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
+        AND j.attempts = common_attempt
+        AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
       ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
@@ -5569,7 +5713,8 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
+        AND (j.attempts = common_attempt
+          OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
@@ -5586,7 +5731,8 @@ BEGIN
   IF keyed IS NULL THEN
     RETURN;
   END IF;
-  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
+  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row
+  -- in _job too.
   SELECT coalesce(array_agg(k.job_id), '{}'), count(k.next_id) > 0 INTO free, has_successor
   FROM (
     SELECT o.job_id, (
@@ -5596,20 +5742,24 @@ BEGIN
       LIMIT 1) AS next_id
     FROM @alkstore@._keyed_job o WHERE o.job_id = ANY (keyed)
     FOR UPDATE SKIP LOCKED) k
-  WHERE k.next_id IS NULL OR (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
+  WHERE k.next_id IS NULL
+    OR (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
   IF cardinality(free) < cardinality(keyed) THEN
     SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
     FROM unnest(locked, row_ids) l (id, row_id)
-    WHERE l.id NOT IN (SELECT k.job_id FROM @alkstore@._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
+    WHERE l.id NOT IN (
+      SELECT k.job_id FROM @alkstore@._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
     related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
   END IF;
 END $$;
 
--- Does the work of _retry (retry.sql) for many of settle_batch's outcomes at once, and returns their positions, or NULL. It leaves
--- these to the caller: invalid claims and delays, locked jobs, last attempts, a job's later listings, and queues with history.
+-- Does the work of _retry (retry.sql) for many of settle_batch's outcomes at once, and returns their positions, or
+-- NULL. It leaves these to the caller: invalid claims and delays, locked jobs, last attempts, a job's later listings,
+-- and queues with history.
 CREATE OR REPLACE FUNCTION @alkstore@._retry_unlocked(
-  queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], valid_at timestamptz)
+  queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[],
+  valid_at timestamptz)
 RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS $$
@@ -5630,12 +5780,13 @@ BEGIN
     SELECT i.position, i.job_id, i.error, i.delay_s, l.backoff_base_s, l.used
     FROM (
       SELECT DISTINCT ON (u.job_id) u.*
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       ORDER BY u.job_id, u.position) i,
     LATERAL (
       SELECT j.backoff_base_s, j.attempts - j.released AS used FROM @alkstore@._job j
-      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt AND j.claim_expires_at >= valid_at
-        AND j.attempts - j.released < j.max_attempts
+      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt
+        AND j.claim_expires_at >= valid_at AND j.attempts - j.released < j.max_attempts
       FOR NO KEY UPDATE SKIP LOCKED) l
     WHERE i.outcome = 'retry' AND coalesce(i.delay_s, 0) BETWEEN 0 AND 2147483647
     ORDER BY i.job_id) r;
@@ -5644,9 +5795,11 @@ BEGIN
     delays_s := locked.delays_s;
     FOR n IN 1..cardinality(locked.ids) LOOP
       errors[n] := @alkstore@._cut(errors[n]);
-      dues[n] := moment + make_interval(secs => coalesce(delays_s[n], @alkstore@._backoff_s((locked.bases)[n], (locked.used)[n])));
+      dues[n] := moment + make_interval(
+        secs => coalesce(delays_s[n], @alkstore@._backoff_s((locked.bases)[n], (locked.used)[n])));
     END LOOP;
-    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all jobs.
+    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all
+    -- jobs.
     UPDATE @alkstore@._job j SET
       worker_id = NULL,
       claimed_at = NULL,
@@ -5661,6 +5814,129 @@ BEGIN
   RETURN locked.positions;
 END $$;
 
+-- Makes settle_batch's acks together, and returns the positions that it leaves to the caller: other outcomes, repeated
+-- acks, and acks that got no lock.
+CREATE OR REPLACE FUNCTION @alkstore@._ack_unlocked(
+  queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[],
+  moment timestamptz, OUT others bigint[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  ack_ids bigint[] := job_ids;
+  ack_attempts bigint[] := attempts;
+  ending record;
+  first_id bigint;
+  last_id bigint;
+  keep_s bigint;
+BEGIN
+  -- 1. Find the acks, and lock their jobs.
+  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
+    SELECT
+      array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
+      array_agg(i.position) FILTER (WHERE NOT i.is_ack)
+    INTO ack_ids, ack_attempts, others
+    FROM (
+      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
+  END IF;
+  IF coalesce(cardinality(ack_ids), 0) = 0 THEN
+    RETURN;
+  END IF;
+  ending := @alkstore@._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
+  IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
+    others := others || ARRAY(
+      SELECT i.position FROM (
+        SELECT u.*, row_number() OVER (PARTITION BY u.job_id, u.attempt ORDER BY u.position) AS listing
+        FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
+      WHERE i.listing > 1 OR ((i.job_id, i.attempt) IN (
+        SELECT j.id, j.attempts FROM @alkstore@._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+  END IF;
+
+  -- 2. Record and delete the jobs.
+  IF @alkstore@._has_settings() THEN
+    keep_s := @alkstore@._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM @alkstore@._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
+  -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
+  first_id := ending.locked[1];
+  last_id := ending.locked[cardinality(ending.locked)];
+  IF last_id - first_id < cardinality(ending.locked) THEN
+    DELETE FROM @alkstore@._job j WHERE j.id BETWEEN first_id AND last_id;
+  ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
+    DELETE FROM @alkstore@._job j
+    WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
+  ELSE
+    DELETE FROM @alkstore@._job j WHERE j.id = ANY (ending.locked);
+  END IF;
+
+  -- 3. Unblock whatever has waited for them.
+  IF ending.related IS NOT NULL THEN
+    PERFORM @alkstore@._end_tracked(ending.related, 'done');
+  END IF;
+  IF ending.has_successor THEN
+    PERFORM @alkstore@._leave(ending.keyed);
+  ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
+    DELETE FROM @alkstore@._keyed_job k WHERE k.job_id = ANY (ending.keyed);
+  END IF;
+  IF ending.has_slot AND ending.locked IS NOT NULL THEN
+    PERFORM @alkstore@._wake_freed(queue);
+  ELSIF ending.keyed IS NOT NULL THEN
+    PERFORM @alkstore@._wake(queue);
+  END IF;
+END $$;
+
+-- Validates and applies one outcome of settle_batch, and returns its result.
+CREATE OR REPLACE FUNCTION @alkstore@._settle_one(
+  queue text, job_id bigint, attempt bigint, outcome text, error text, delay_s bigint, moment timestamptz)
+RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
+  valid_at timestamptz := CASE WHEN outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
+  job record;
+  is_accepted boolean;
+BEGIN
+  IF outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
+    RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L.', outcome);
+  ELSIF error IS NOT NULL AND outcome NOT IN ('retry', 'fail', 'decline') THEN
+    RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
+      USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', outcome);
+  ELSIF @alkstore@._check_option('delay_s', delay_s, 0) IS NOT NULL AND outcome NOT IN ('retry', 'release', 'decline')
+  THEN
+    RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
+      USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', outcome);
+  END IF;
+
+  SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM @alkstore@._job j
+  WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at
+  FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    PERFORM FROM @alkstore@._job j
+    WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at;
+    RETURN CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
+  ELSIF outcome = 'decline' THEN
+    RETURN @alkstore@._decline(queue, job_id, attempt, error, delay_s);
+  ELSIF outcome IN ('ack', 'fail') OR outcome = 'retry' AND job.used >= job.max_attempts THEN  -- the job ends
+    IF (@alkstore@._lock_to_end(queue, ARRAY[job_id], ARRAY[attempt], moment, outcome <> 'ack')).locked IS NULL THEN
+      RETURN 'locked';
+    END IF;
+  END IF;
+
+  is_accepted := CASE outcome
+    WHEN 'ack' THEN @alkstore@.ack(queue, job_id, attempt)
+    WHEN 'retry' THEN @alkstore@._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s)
+    WHEN 'fail' THEN @alkstore@.fail(queue, job_id, attempt, error)
+    WHEN 'release' THEN @alkstore@._release(queue, job_id, attempt, delay_s, valid_at)
+    ELSE @alkstore@.heartbeat(queue, job_id, attempt)
+  END;
+  RETURN CASE WHEN NOT is_accepted THEN 'rejected' ELSE 'accepted' END;
+END $$;
+
 CREATE OR REPLACE FUNCTION @alkstore@.settle_batch(
   queue text, job_ids bigint[], attempts bigint[], outcomes text[] DEFAULT NULL, errors text[] DEFAULT NULL,
   delays_s bigint[] DEFAULT NULL)
@@ -5671,130 +5947,45 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 AS $$
 DECLARE
   moment timestamptz := @alkstore@._now();
-  ack_ids bigint[] := job_ids;
-  ack_attempts bigint[] := attempts;
-  others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
+  others bigint[];  -- the positions of the outcomes that are still to be sent, or NULL
   retried bigint[];
   results text[];
-  ending record;
-  first_id bigint;
-  last_id bigint;
   item record;
-  job record;
-  valid_at timestamptz;
-  keep_s bigint;
 BEGIN
   queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
-  ELSIF cardinality(job_ids) <> ANY (ARRAY[cardinality(attempts), cardinality(outcomes), cardinality(errors), cardinality(delays_s)]) THEN
+  ELSIF cardinality(job_ids) <> ANY (
+    ARRAY[cardinality(attempts), cardinality(outcomes), cardinality(errors), cardinality(delays_s)])
+  THEN
     RAISE EXCEPTION 'invalid_option: all arrays must have the same length'
       USING ERRCODE = 'AK003', HINT = format('The length of job_ids is %s.', cardinality(job_ids));
   END IF;
   results := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
 
-  -- Acks are the common case, and are made together.
-  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
-    SELECT
-      array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
-      coalesce(array_agg(i.position) FILTER (WHERE NOT i.is_ack), '{}')
-    INTO ack_ids, ack_attempts, others
-    FROM (
-      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
-  END IF;
-  IF cardinality(ack_ids) > 0 THEN
-    ending := @alkstore@._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
-    IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
-      -- The loop below finds out why an ack got no lock, and rejects one that is repeated.
-      others := others || ARRAY(
-        SELECT i.position FROM (
-          SELECT u.*, row_number() OVER (PARTITION BY u.job_id, u.attempt ORDER BY u.position) AS listing
-          FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
-        WHERE i.listing > 1
-          OR ((i.job_id, i.attempt) IN (SELECT j.id, j.attempts FROM @alkstore@._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
-    END IF;
-    IF @alkstore@._has_settings() THEN
-      keep_s := @alkstore@._history_s(queue);
-      IF keep_s IS NOT NULL THEN
-        PERFORM @alkstore@._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
-      END IF;
-    END IF;
-    -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
-    first_id := ending.locked[1];
-    last_id := ending.locked[cardinality(ending.locked)];
-    IF last_id - first_id < cardinality(ending.locked) THEN
-      DELETE FROM @alkstore@._job j WHERE j.id BETWEEN first_id AND last_id;
-    ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
-      DELETE FROM @alkstore@._job j WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
-    ELSE
-      DELETE FROM @alkstore@._job j WHERE j.id = ANY (ending.locked);
-    END IF;
-    IF ending.related IS NOT NULL THEN
-      PERFORM @alkstore@._end_tracked(ending.related, 'done');
-    END IF;
-    IF ending.has_successor THEN
-      PERFORM @alkstore@._leave(ending.keyed);
-    ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
-      DELETE FROM @alkstore@._keyed_job k WHERE k.job_id = ANY (ending.keyed);
-    END IF;
-    IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
-      queue := CASE WHEN ending.has_slot THEN @alkstore@._wake_freed(queue) ELSE @alkstore@._wake(queue) END;
+  -- 1. Make the acks together.
+  others := @alkstore@._ack_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+
+  -- 2. Make the retries together. The loop below is faster for one or two.
+  IF cardinality(others) > 2 AND 'retry' = ANY (outcomes) THEN
+    retried := @alkstore@._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+    IF cardinality(retried) = cardinality(others) THEN
+      others := NULL;
+    ELSIF retried IS NOT NULL THEN
+      others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
     END IF;
   END IF;
 
-  IF cardinality(others) > 2 THEN  -- the loop is faster for fewer
-    IF 'retry' = ANY (outcomes) THEN
-      retried := @alkstore@._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
-      IF cardinality(retried) = cardinality(others) THEN
-        others := '{}';
-      ELSIF retried IS NOT NULL THEN
-        others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
-      END IF;
-    END IF;
-  END IF;
-
+  -- 3. Send the rest one at a time.
   IF others <> '{}' THEN
     FOR item IN
-      SELECT u.job_id, u.attempt, coalesce(u.outcome, 'ack') AS outcome, u.error, u.delay_s, u.position
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      SELECT u.* FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       WHERE u.position IN (SELECT unnest(others))
     LOOP
-      IF item.outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
-        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
-          USING ERRCODE = 'AK003', HINT = format('The value is %L.', item.outcome);
-      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail', 'decline') THEN
-        RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
-          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      ELSIF @alkstore@._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release', 'decline') THEN
-        RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
-          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      END IF;
-      -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
-      valid_at := CASE WHEN item.outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
-      SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM @alkstore@._job j
-      WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
-      FOR NO KEY UPDATE SKIP LOCKED;
-      IF NOT FOUND THEN
-        PERFORM FROM @alkstore@._job j
-        WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
-        results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
-      ELSIF item.outcome = 'decline' THEN
-        results[item.position] := @alkstore@._decline(queue, item.job_id, item.attempt, item.error, item.delay_s);
-      ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
-        THEN (@alkstore@._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
-      THEN
-        results[item.position] := 'locked';
-      ELSIF NOT (CASE item.outcome
-        WHEN 'ack' THEN @alkstore@.ack(queue, item.job_id, item.attempt)
-        WHEN 'retry' THEN @alkstore@._retry(queue, item.job_id, job.used, job.max_attempts, job.backoff_base_s, item.error, item.delay_s)
-        WHEN 'fail' THEN @alkstore@.fail(queue, item.job_id, item.attempt, item.error)
-        WHEN 'release' THEN @alkstore@._release(queue, item.job_id, item.attempt, item.delay_s, valid_at)
-        ELSE @alkstore@.heartbeat(queue, item.job_id, item.attempt)
-      END) THEN
-        results[item.position] := 'rejected';
-      END IF;
+      results[item.position] := @alkstore@._settle_one(
+        queue, item.job_id, item.attempt, coalesce(item.outcome, 'ack'), item.error, item.delay_s, moment);
     END LOOP;
   END IF;
   RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(results);
@@ -5805,9 +5996,10 @@ locked, so one such job delays no other.
 
 - `queue`: the queue name.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
-- `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
-  whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
-  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `doctor`.
+- `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a
+  claim whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
+  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by
+  `doctor`.
 - `errors`: the `error` of each `retry`, `fail` and `decline`, and NULL for other outcomes.
 - `delays_s`: the `delay_s` of each `retry`, `release` and `decline`, and NULL for other outcomes.
 
@@ -5816,7 +6008,8 @@ Returns one `settled_job` row for each claim, in the order given.
 Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
-  SELECT * FROM alkstore.settle_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1], ARRAY[''ack'', ''retry''], ARRAY[NULL, ''timeout'']);';
+  SELECT * FROM alkstore.settle_batch(
+    ''emails'', ARRAY[1, 2], ARRAY[1, 1], ARRAY[''ack'', ''retry''], ARRAY[NULL, ''timeout'']);';
 
 -- The outcome `decline` of settle_batch releases a job that the worker cannot run, stores why, and refunds its rate limits.
 --
@@ -6928,50 +7121,42 @@ Returns NULL if the queue is paused or none of its jobs will become ready as tim
 Example:
   SELECT alkstore.next_due(''emails'');';
 
--- claim_job leases one job by its ID. It is separate from _claim (claim.sql), whose fast path would otherwise pay for a branch.
+-- claim_job leases one job by its ID. It is separate from _claim (claim.sql), whose fast path would otherwise pay for a
+-- branch.
 --
 -- Changes: the same tables as claim, but no job is promoted or dead-lettered.
--- Locks: on a limited queue, its advisory lock (admit.sql). Then the job's row in _job, unless it is locked, and those of choose.sql.
+-- Locks: on a limited queue, its advisory lock (admit.sql). Then the job's row in _job, unless it is locked, and those
+--   of choose.sql.
 
-CREATE OR REPLACE FUNCTION @alkstore@.claim_job(queue text, job_id bigint, worker_id text) RETURNS SETOF @alkstore@.claimed_job
+CREATE OR REPLACE FUNCTION @alkstore@.claim_job(queue text, job_id bigint, worker_id text)
+RETURNS SETOF @alkstore@.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- claim explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
   moment timestamptz := @alkstore@._now();
-  wanted bigint := 1::bigint;
   picked bigint[];
   seen_attempts bigint;
-  limit_row tid;  -- this and the next three are as in _claim
-  held bigint[];
-  shared_row tid;
-  shared_held bigint[];
-  epoch_s float8;
+  admitted @alkstore@._admission;
   keep_s bigint;
 BEGIN
   queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
   worker_id := @alkstore@._check_name('worker_id', worker_id);
-  IF EXISTS (SELECT FROM @alkstore@._paused_queue p WHERE p.queue IN (claim_job.queue, @alkstore@._base_queue(claim_job.queue))) THEN
+  IF @alkstore@._is_paused(queue) THEN
     RETURN;
   END IF;
-  -- The row is not locked yet, because the lock of a limit comes first. OFFSET 0 leaves the primary key as the only usable index.
+  -- The row is not locked yet, because the lock of a limit comes first. OFFSET 0 leaves the primary key as the only
+  -- usable index.
   SELECT j.attempts INTO seen_attempts FROM (SELECT o.* FROM @alkstore@._job o WHERE o.id = job_id OFFSET 0) j
-  WHERE j.queue = claim_job.queue AND j.ready IS NOT NULL AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-    AND j.attempts - j.released < j.max_attempts;
+  WHERE j.queue = claim_job.queue AND j.ready IS NOT NULL AND j.due_at <= moment
+    AND (j.expires_at IS NULL OR j.expires_at >= moment) AND j.attempts - j.released < j.max_attempts;
   IF NOT FOUND THEN
     RETURN;
   END IF;
 
-  limit_row := (SELECT l.ctid FROM @alkstore@._queue_limit l WHERE l.queue = claim_job.queue);
-  shared_row := (SELECT l.ctid FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(claim_job.queue));
-  IF shared_row IS NOT NULL THEN
-    SELECT a.wanted, a.limit_row, a.shared_row, a.held, a.shared_held INTO wanted, limit_row, shared_row, held, shared_held
-    FROM @alkstore@._admit_shared(queue, NULL, 1, limit_row, shared_row) a;
-  ELSIF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN
-    SELECT a.wanted, a.limit_row, a.held INTO wanted, limit_row, held FROM @alkstore@._admit(queue, NULL, 1, limit_row) a;
-  END IF;
-  IF wanted <= 0 THEN
+  admitted := @alkstore@._admit_claim(queue, 1, NULL, moment);
+  IF admitted.wanted <= 0 THEN
     RETURN;
   END IF;
 
@@ -6990,32 +7175,19 @@ BEGIN
   END IF;
 
   moment := @alkstore@._now();  -- the lease starts after any wait for a table lock
-  epoch_s := date_part('epoch', moment);
-  IF limit_row IS NOT NULL AND limit_row IS DISTINCT FROM shared_row THEN
-    PERFORM @alkstore@._record_admitted(queue, moment, held, picked, limit_row);
-  END IF;
-  IF shared_row IS NOT NULL THEN
-    PERFORM @alkstore@._record_admitted(@alkstore@._shared_name(queue), moment, shared_held, picked, shared_row);
-  END IF;
+  PERFORM @alkstore@._charge_limits(queue, moment, admitted, picked);
   keep_s := @alkstore@._history_s(queue);
   IF keep_s IS NOT NULL THEN
     PERFORM @alkstore@._record_attempts(picked, 'lapsed', NULL, moment, 'infinity', keep_s);
   END IF;
   RETURN QUERY
-  UPDATE @alkstore@._job j SET
-    worker_id = claim_job.worker_id,
-    claimed_at = moment,
-    attempts = seen_attempts + 1,
-    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-    ready = false,
-    slot = CASE WHEN held IS NOT NULL THEN true END,
-    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
-    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = job_id AND (j.expires_at IS NULL OR j.expires_at >= moment)
-  RETURNING
-    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, limit_row IS NOT NULL;
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM @alkstore@._lease(
+    picked, claim_job.worker_id, moment,
+    limited => CASE WHEN admitted.limit_row IS NOT NULL THEN ARRAY[claim_job.queue] ELSE '{}' END,
+    with_slots => CASE WHEN admitted.held IS NOT NULL THEN ARRAY[claim_job.queue] ELSE '{}' END) c;
 END $$;
 COMMENT ON FUNCTION @alkstore@.claim_job(text, bigint, text) IS
 'Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order. The lease is the
@@ -9623,6 +9795,21 @@ CREATE TABLE IF NOT EXISTS @alkstore@._turn (
   PRIMARY KEY (queue, lane, revision)
 );
 
+-- How many queues one call may pass before it gives up on the ring.
+CREATE OR REPLACE FUNCTION @alkstore@._max_passed() RETURNS bigint
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT 200::bigint $$;
+
+-- How many turns end a call. Each can take an advisory lock, and more could fill the server's lock table.
+CREATE OR REPLACE FUNCTION @alkstore@._max_turns() RETURNS int
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT 500 $$;
+
+-- The number of tenants up to which a scan of the due index costs less than a write.
+CREATE OR REPLACE FUNCTION @alkstore@._short_scan() RETURNS int
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT 50 $$;
+
 -- The key of a lane's advisory lock. The seed differs from that of _limit_key.
 CREATE OR REPLACE FUNCTION @alkstore@._lane_key(queue text, lane int) RETURNS bigint
 LANGUAGE sql STABLE
@@ -9674,7 +9861,7 @@ DECLARE
   slots bigint[];
   ids bigint[];
 BEGIN
-  IF pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') > 0 THEN  -- pause.sql explains the size checks
+  IF @alkstore@._has_limits() THEN
     FOR l IN
       SELECT q.queue, q.concurrency, q.held, q.next_tick / q.rate > epoch_s AS is_at_rate FROM @alkstore@._queue_limit q
       WHERE q.queue = ANY (names) AND (q.next_tick / q.rate > epoch_s OR cardinality(q.held) >= q.concurrency)
@@ -9696,7 +9883,7 @@ BEGIN
     END IF;
     is_held := closed <> '{}';
   END IF;
-  IF pg_relation_size('@alkstore@._paused_queue'::regclass, 'main') > 0 THEN
+  IF @alkstore@._has_pauses() THEN
     closed := closed || ARRAY(SELECT p.queue FROM @alkstore@._paused_queue p WHERE p.queue = ANY (names));
   END IF;
   IF closed <> '{}' OR names && spent THEN
@@ -9761,160 +9948,310 @@ BEGIN
       is_whole := false;
     END IF;
     EXIT WHEN cardinality(names) = n OR is_whole OR budget <= 0;
-    size := greatest(n - cardinality(names), least(3 * (200 - budget), budget));  -- larger pages while queues are being passed
+    -- Pages grow while queues are being passed.
+    size := greatest(n - cardinality(names), least(3 * (@alkstore@._max_passed() - budget), budget));
   END LOOP;
 END $$;
 
--- Moves a lane's position to `name`, and ends the search if its goal was on the way. The same name means a whole lap.
-CREATE OR REPLACE FUNCTION @alkstore@._move_turn(INOUT turn @alkstore@._turn, name text)
+-- The steps by which one claim_next (claim_next.sql) moves around the ring. turns.sql explains rings, lanes and
+-- searches.
+--
+-- Changes: _turn, and what _promote_tenants changes.
+-- Locks: the advisory lock of a free lane, those of _promote_tenants, and the lane's row in _turn.
+
+DO $$
+BEGIN
+  CREATE TYPE @alkstore@._rotation AS (
+    -- The lane's row of _turn.
+    base        text,
+    lane        int,
+    revision    bigint,
+    served      text COLLATE "C",
+    goal        text COLLATE "C",
+    searched_at timestamptz,
+    recent      text[] COLLATE "C",
+    scanned     text COLLATE "C",
+    scanned_at  timestamptz,
+    must_save   boolean,  -- the row must be saved even if the call claims nothing
+    -- The rest lasts for one call.
+    names       text[],  -- the open queues whose turns come next
+    is_final    boolean,  -- `names` has all the queues that this call may still use
+    uses_recent boolean,  -- `names` comes from `recent`, so only the turns of `ahead` move `served`
+    gave_up_at  text COLLATE "C",  -- where the call gave up on the ring, until `served` has moved there
+    ahead       int,  -- how many of `names` lie between `served` and `gave_up_at`
+    spent       text[],  -- the queues that get no further turn
+    budget      bigint,  -- how many more queues the call may pass
+    is_held     boolean,  -- a queue may have been passed because of its limit
+    has_scanned boolean  -- the call has scanned the due index
+  );
+EXCEPTION WHEN duplicate_object THEN  -- in an upgrade the type exists
+END $$;
+COMMENT ON TYPE @alkstore@._rotation IS 'Internal: the position of one `claim_next` among the tenants.';
+
+-- Locks a free lane and reads its position. Once in each second, it also adds the tenants with due jobs to the ring.
+CREATE OR REPLACE FUNCTION @alkstore@._start_rotation(base text, moment timestamptz, OUT r @alkstore@._rotation)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  scan record;
+BEGIN
+  r.base := base;
+  r.lane := 0;
+  WHILE NOT pg_try_advisory_xact_lock(@alkstore@._lane_key(base, r.lane)) LOOP
+    r.lane := r.lane + 1;
+  END LOOP;
+  SELECT t.revision, t.served, t.goal, t.searched_at, t.recent, t.scanned, t.scanned_at
+  INTO r.revision, r.served, r.goal, r.searched_at, r.recent, r.scanned, r.scanned_at
+  FROM @alkstore@._turn t WHERE t.queue = base AND t.lane = r.lane
+  ORDER BY t.revision DESC LIMIT 1;
+  IF NOT FOUND THEN
+    r.revision := 0::bigint;
+    r.served := base;
+    r.recent := '{}';
+  END IF;
+  r.spent := ARRAY[base || '/tenant=__alkstore_notices'];
+  r.budget := @alkstore@._max_passed();
+
+  r.has_scanned := r.scanned IS NOT NULL OR r.scanned_at IS DISTINCT FROM moment;
+  IF r.has_scanned THEN
+    scan := @alkstore@._promote_tenants(base, r.scanned, size => 1000, moment => moment);
+    r.must_save := scan.seen > @alkstore@._short_scan() OR coalesce(r.scanned, scan.rest) IS NOT NULL;
+    r.scanned := scan.rest;
+    r.scanned_at := moment;
+  END IF;
+END $$;
+
+-- The goal of a search after a move from `origin` to `name`: NULL if it was on the way. The ring runs backward, and a
+-- move to the same name is a whole lap.
+CREATE OR REPLACE FUNCTION @alkstore@._goal_after(goal text, origin text, name text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT CASE
+    WHEN name < origin AND (goal >= name AND goal < origin) THEN NULL
+    WHEN name >= origin AND (goal >= name OR goal < origin) THEN NULL
+    ELSE goal
+  END
+$$;
+
+-- Sets `names` to the queues for the next `turns` turns. They come from the ring, unless that has too few open queues.
+CREATE OR REPLACE FUNCTION @alkstore@._line_up(INOUT r @alkstore@._rotation, turns bigint, moment timestamptz)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  ring record;
+BEGIN
+  IF r.is_final THEN
+    RETURN;
+  END IF;
+  IF r.goal IS NOT NULL OR r.searched_at IS DISTINCT FROM moment THEN  -- no search has been completed in this second
+    ring := @alkstore@._next_turns(r.base, r.served, turns, r.spent, moment, r.budget);
+    r.budget := ring.budget;
+    IF r.budget > 0 THEN
+      r.names := ring.names;
+      r.is_final := ring.is_whole;
+      r.uses_recent := false;
+      r.is_held := r.is_held OR ring.is_held;
+      RETURN;
+    END IF;
+    r := @alkstore@._give_up_on_ring(r, ring.names, ring.last, moment);
+  END IF;
+  r.names := (@alkstore@._open_queues(r.base, r.spent, moment, r.recent)).names;
+  r.is_final := true;
+  r.uses_recent := true;
+  r.is_held := true;
+END $$;
+
+-- Starts or continues a search, and leaves the rest of it to later calls. This call has followed the ring as far as
+-- `reached`. The `open_queues` that it has found on the way get the next turns.
+CREATE OR REPLACE FUNCTION @alkstore@._give_up_on_ring(
+  INOUT r @alkstore@._rotation, open_queues text[], reached text, moment timestamptz)
 LANGUAGE plpgsql IMMUTABLE
 AS $$
 BEGIN
-  IF turn.goal IS NOT NULL THEN
-    IF (CASE WHEN name < turn.served THEN turn.goal >= name AND turn.goal < turn.served ELSE turn.goal >= name OR turn.goal < turn.served END) THEN
-      turn.goal := NULL;
-    END IF;
+  IF r.goal IS NULL THEN
+    r.goal := r.served;
+    r.searched_at := moment;
   END IF;
-  turn.served := name;
+  IF open_queues = '{}' THEN
+    r.goal := @alkstore@._goal_after(r.goal, r.served, reached);
+    r.served := reached;
+  ELSE
+    -- The position must not pass an open queue before its turn, because the call may end first. _end_turns moves it.
+    r.gave_up_at := reached;
+    r.ahead := cardinality(open_queues);
+    r.recent := open_queues || ARRAY(SELECT u.name FROM unnest(r.recent) u (name) WHERE u.name <> ALL (open_queues));
+  END IF;
+  r.must_save := true;
 END $$;
 
--- claim_next claims from a queue and its tenants in turns. turns.sql finds the queues whose turn it is.
---
--- Changes: _turn, and the tables that claim_with_capacity changes.
--- Locks: under a shared limit, the base queue's advisory lock, for which a call without `capacity` waits up to 250 ms. Then the
---   advisory lock of a free lane, the locks of claim_with_capacity for each queue, and the lane's row in _turn.
+-- A second look before an empty result, which is then exact if there are few tenants. A job can become due within a
+-- second, as by end_claims.
+CREATE OR REPLACE FUNCTION @alkstore@._look_again(INOUT r @alkstore@._rotation, turns bigint, moment timestamptz)
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF r.has_scanned OR r.uses_recent THEN
+    RETURN;
+  END IF;
+  r.has_scanned := true;
+  IF (@alkstore@._promote_tenants(r.base, NULL, @alkstore@._short_scan(), moment)).promoted > 0 THEN
+    r.is_final := false;
+    r := @alkstore@._line_up(r, turns, moment);
+  END IF;
+END $$;
 
--- Claims shares[i] jobs from each names[i], with the rows of _claim. It stops after a job that does not fit or must run alone.
--- The caller has locked any shared limit, and `wanted`, the sum of `shares`, is within its allowance.
+-- Records that the queues up to names[last] have had their turns. `delivered` has the queue of each claimed job.
+-- If the pass was cut short, the queues after that one keep their turns, and `last` is NULL if all of them do.
+CREATE OR REPLACE FUNCTION @alkstore@._end_turns(
+  INOUT r @alkstore@._rotation, last int, delivered text[], is_cut_short boolean)
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+DECLARE
+  reached text;
+BEGIN
+  IF last IS NULL THEN
+    RETURN;
+  END IF;
+  IF r.uses_recent OR r.goal IS NOT NULL THEN
+    -- A queue that has had its turn leaves the list, and one that has delivered a job joins it at the end.
+    FOR i IN 1..cardinality(r.names) LOOP
+      IF i <= last THEN
+        r.recent := array_remove(r.recent, r.names[i]);
+      END IF;
+      IF r.names[i] = ANY (delivered) AND r.names[i] <> ALL (r.recent) THEN
+        r.recent := r.recent || r.names[i];
+      END IF;
+    END LOOP;
+    r.must_save := true;
+  END IF;
+
+  IF NOT r.uses_recent THEN
+    reached := r.names[last];
+  ELSIF r.gave_up_at IS NOT NULL THEN
+    reached := CASE WHEN is_cut_short AND last < r.ahead THEN r.names[last] ELSE r.gave_up_at END;
+    r.gave_up_at := NULL;
+  ELSE
+    RETURN;
+  END IF;
+  r.goal := @alkstore@._goal_after(r.goal, r.served, reached);
+  r.served := reached;
+END $$;
+
+-- Prepares another pass. It starts after names[last], without the queues that have delivered less than their shares.
+CREATE OR REPLACE FUNCTION @alkstore@._drop_spent(INOUT r @alkstore@._rotation, last int, delivered text[], shares bigint[])
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+DECLARE
+  names text[] := r.names;  -- a variable is changed in place, but a field would be copied each time
+  spent text[] := r.spent;
+BEGIN
+  FOR i IN 1..cardinality(shares) LOOP
+    CONTINUE WHEN cardinality(array_positions(delivered, names[i])) >= shares[i];
+    spent := spent || names[i];
+    -- An empty claim costs more than passing a queue, and passing a queue that had a job is free.
+    r.budget := r.budget + CASE WHEN names[i] = ANY (delivered) THEN 1 ELSE -2 END;
+    names[i] := NULL;
+  END LOOP;
+  r.spent := spent;
+  r.names := array_remove(names[last + 1:] || names[1:last], NULL);
+END $$;
+
+-- The stopped_by of a short result, given the last reason that a claim has reported.
+CREATE OR REPLACE FUNCTION @alkstore@._why_short(r @alkstore@._rotation, reason text) RETURNS text
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT CASE
+    WHEN reason <> 'locked' THEN reason
+    WHEN r.scanned IS NOT NULL OR r.uses_recent AND r.goal IS NOT NULL THEN 'more'  -- an unfinished scan or search
+    WHEN reason = 'locked' THEN reason
+    WHEN r.is_held THEN 'limit'
+  END
+$$;
+
+CREATE OR REPLACE FUNCTION @alkstore@._save_rotation(r @alkstore@._rotation) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  max_recent CONSTANT int := 64;  -- if a search finds more queues, the ring is not sparse
+BEGIN
+  IF cardinality(r.recent) > max_recent THEN
+    r.recent := '{}';
+    r.goal := NULL;
+    r.searched_at := NULL;
+  END IF;
+  UPDATE @alkstore@._turn t SET
+    revision = t.revision + 1, served = r.served, goal = r.goal, searched_at = r.searched_at, recent = r.recent,
+    scanned = r.scanned, scanned_at = r.scanned_at
+  WHERE t.queue = r.base AND t.lane = r.lane AND t.revision = r.revision;
+  IF NOT FOUND THEN
+    INSERT INTO @alkstore@._turn
+    VALUES (r.base, r.lane, r.revision, r.served, r.goal, r.searched_at, r.recent, r.scanned, r.scanned_at)
+    ON CONFLICT DO NOTHING;
+  END IF;
+END $$;
+
+-- The step of claim_next (claim_next.sql) that claims a share of jobs from each of several queues.
 --
--- A call of _claim for each queue would cost twice as much. The first queues are therefore claimed together, up to one that needs a
--- slow path (claim.sql), has no job, or has other limits than a current copy of its prefix's. tests/model compares both ways.
+-- Changes: the tables that claim changes.
+-- Locks: those of claim_with_capacity, for each queue.
+--
+-- A call of _claim for each queue would cost twice as much. The first queues are therefore claimed together, up to one
+-- that needs a slow path (claim.sql), has no job, or has other limits than a current copy of its prefix's.
+
+-- Whether a row of a claim ends the whole claim_next: its job must run alone, or no further job fits.
+CREATE OR REPLACE FUNCTION @alkstore@._ends_call(alone boolean, stopped_by text) RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT alone OR stopped_by IN ('capacity', 'alone', 'shared_limit') $$;
+
+-- Claims shares[i] jobs from each names[i], with the rows of _claim. The caller has locked any shared limit, and
+-- `wanted`, the sum of `shares`, is within its allowance.
 CREATE OR REPLACE FUNCTION @alkstore@._claim_shares(
-  base text, worker_id text, names text[], shares bigint[], wanted bigint, capacity bigint, idle boolean, shared_row tid, shared_held bigint[])
+  base text, worker_id text, names text[], shares bigint[], wanted bigint, capacity bigint, idle boolean,
+  shared_row tid, shared_held bigint[])
 RETURNS SETOF @alkstore@.claim_result
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
+  -- Unlike _claim, this reads the clock only once, so that the rates are charged to the second of claimed_at. The
+  -- caller's reads have already waited for any upgrade.
   moment timestamptz := @alkstore@._now();
-  of_prefix @alkstore@._queue_limit%ROWTYPE;
-  -- With a mark, each queue's scan has its own start (walk.sql).
-  together text[] := CASE WHEN current_setting('alkstore._claim_mark', true) <> '' THEN '{}' ELSE names END;
-  allowed bigint[] := shares;
-  limit_rows tid[];
-  helds text[];  -- as text, because the arrays differ in length
-  t record;
-  free record;
-  done int := 0;
-  pages bigint;
-  picked bigint[] := '{}'::bigint[];
+  admitted record;
+  picked record;
   taken int;
-  epoch_s float8;
   job @alkstore@.claim_result;
 BEGIN
-  -- Unlike _claim, this reads the clock only once, so that the rates are charged to the second of claimed_at. The caller's reads
-  -- have already waited for any upgrade.
-  IF pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT * INTO of_prefix FROM @alkstore@._queue_limit q WHERE q.queue = base || '/tenant=';
-    IF FOUND THEN
-      FOR i IN 1..cardinality(together) LOOP  -- before the snapshot in which their limits are read
-        CONTINUE WHEN pg_try_advisory_xact_lock(@alkstore@._limit_key(together[i]));
-        together := together[1:i - 1];
-        EXIT;
-      END LOOP;
-    END IF;
-    FOR t IN
-      SELECT u.name, l.* FROM (SELECT unnest(together)) u (name) LEFT JOIN LATERAL (
-        SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held FROM @alkstore@._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
-    LOOP
-      EXIT WHEN CASE WHEN t.name = base THEN coalesce(t.concurrency, t.rate) IS NOT NULL
-        ELSE (t.concurrency, t.rate, t.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s) OR wanted > capacity AND t.rate > 0 END;
-      done := done + 1;
-      CONTINUE WHEN coalesce(t.concurrency, t.rate) IS NULL;
-      limit_rows[done] := t.place;
-      -- While a short list leaves enough room, it does not matter which of its claims have ended.
-      IF t.rate IS NULL AND cardinality(t.held) <= least(t.concurrency - shares[done], 8) THEN
-        helds[done] := t.held::text;
-      ELSE
-        free := @alkstore@._allowance(t.whole, shares[done], moment);
-        allowed[done] := greatest(free.jobs, 0);
-        helds[done] := free.held::text;
-      END IF;
-    END LOOP;
-    together := together[1:done];
-    done := 0;
-  END IF;
-
-  pages := @alkstore@._pages_read();
-  FOR t IN
-    SELECT ARRAY(
-      SELECT CASE
-        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-        WHEN j.claim_expires_at IS NOT NULL THEN 0  -- _claim records the lapse
-        ELSE j.id END
-      FROM @alkstore@._job j
-      WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-      ORDER BY -j.priority, j.run_at, j.id
-      LIMIT CASE WHEN EXISTS (SELECT 1 FROM @alkstore@._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0) THEN 0 ELSE u.n END
-      FOR NO KEY UPDATE SKIP LOCKED) AS ids
-    FROM (SELECT unnest(together), unnest(allowed[1:cardinality(together)])) u (name, n)
-  LOOP
-    EXIT WHEN t.ids = '{}' OR 0 >= ANY (t.ids);
-    done := done + 1;
-    picked := picked || t.ids;
-    CONTINUE WHEN limit_rows[done] IS NULL;
-    IF of_prefix.rate IS NULL THEN
-      helds[done] := (helds[done]::bigint[] || t.ids)::text;
-    ELSE
-      PERFORM @alkstore@._record_admitted(names[done], moment, helds[done]::bigint[], t.ids, limit_rows[done]);
-    END IF;
-  END LOOP;
-
-  taken := cardinality(picked);
+  -- 1. Claim from the first queues together.
+  admitted := @alkstore@._admit_shares(base, names, shares, moment, prefetches => wanted > capacity);
+  picked := @alkstore@._pick_shares(names, admitted.allowed, moment, prefetches => wanted > capacity);
+  taken := cardinality(picked.ids);
   IF taken > 0 THEN
-    pages := @alkstore@._pages_read() - pages;
-    IF pages > 25 * cardinality(together) + 3 * taken THEN  -- a long scan
-      FOR t IN SELECT j.queue, array_agg(j.id ORDER BY -j.priority, j.run_at, j.id) AS ids FROM @alkstore@._job j WHERE j.id = ANY (picked) GROUP BY 1 LOOP
-        PERFORM @alkstore@._shorten_walk(t.queue, moment, t.ids, '{}', pages, 0);
-      END LOOP;
-    END IF;
-    epoch_s := date_part('epoch', moment);
     IF shared_row IS NOT NULL THEN
-      PERFORM @alkstore@._record_admitted(@alkstore@._shared_name(base), moment, shared_held, picked, shared_row);
+      PERFORM @alkstore@._record_admitted(@alkstore@._shared_name(base), moment, shared_held, picked.ids, shared_row);
     END IF;
-    IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
-      UPDATE @alkstore@._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
-      WHERE l.ctid = ANY (limit_rows[1:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+    IF admitted.limit_rows IS NOT NULL THEN
+      PERFORM @alkstore@._charge_shares(
+        names, moment, picked.ids, picked.counts, admitted.limit_rows, admitted.helds, admitted.has_rate);
     END IF;
     RETURN QUERY
-    WITH claimed AS (
-      UPDATE @alkstore@._job j SET
-        worker_id = _claim_shares.worker_id,
-        claimed_at = moment,
-        attempts = j.attempts + 1,
-        claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-        ready = false,
-        slot = CASE WHEN shared_held IS NOT NULL OR of_prefix.concurrency > 0 AND j.queue <> base THEN true END,
-        due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1)
-      WHERE j.id = ANY (picked)
-      RETURNING
-        j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-        j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-        j.attempts - j.released AS counted_attempt,
-        shared_row IS NOT NULL OR of_prefix.per_s IS NOT NULL AND j.queue <> base AS limited, NULL::text AS stopped_by)
-    SELECT * FROM claimed c ORDER BY array_position(picked, c.id);
-    IF allowed <> shares THEN
+    SELECT * FROM @alkstore@._lease(
+      picked.ids, worker_id, moment,
+      limited => CASE WHEN shared_row IS NOT NULL THEN names ELSE admitted.limited END,
+      with_slots => CASE WHEN shared_held IS NOT NULL THEN names WHEN admitted.has_slots THEN admitted.limited END) c
+    ORDER BY array_position(picked.ids, c.job_id);
+    IF admitted.allowed <> shares[1:cardinality(admitted.allowed)] THEN
       RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, 'limit');
     END IF;
   END IF;
 
-  FOR i IN done + 1..cardinality(names) LOOP
+  -- 2. Claim from the others one at a time.
+  FOR i IN cardinality(picked.counts) + 1..cardinality(names) LOOP
     FOR job IN
-      SELECT * FROM @alkstore@._claim(names[i], worker_id, shares[i], greatest(capacity - taken, 0), idle AND taken = 0, NULL, NULL) c
+      SELECT * FROM @alkstore@._claim(
+        names[i], worker_id, shares[i], greatest(capacity - taken, 0), idle AND taken = 0, NULL, NULL) c
       ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id
     LOOP
       RETURN NEXT job;
-      IF job.alone OR job.stopped_by IN ('capacity', 'alone', 'shared_limit') THEN
+      IF @alkstore@._ends_call(job.alone, job.stopped_by) THEN
         RETURN;
       END IF;
       taken := taken + num_nonnulls(job.job_id);
@@ -9924,6 +10261,172 @@ BEGIN
     END IF;
   END LOOP;
 END $$;
+
+-- Does the work of _admit (admit.sql) for the first queues, up to one that needs _admit itself.
+--   allowed     How many jobs each of those queues may deliver.
+--   limit_rows  The ctid of each one's row in _queue_limit. NULL if none has a limit.
+--   helds       The jobs that hold each one's slots, as text, because the arrays differ in length.
+--   limited     The names of those with a limit. It is that of the prefix, which `has_slots` and `has_rate` describe.
+CREATE OR REPLACE FUNCTION @alkstore@._admit_shares(
+  base text, names text[], shares bigint[], moment timestamptz, prefetches boolean,
+  OUT allowed bigint[], OUT limit_rows tid[], OUT helds text[],
+  OUT limited text[], OUT has_slots boolean, OUT has_rate boolean)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  short_list CONSTANT int := 8;
+  of_prefix @alkstore@._queue_limit%ROWTYPE;
+  own record;
+  free record;
+  i int := 0;
+BEGIN
+  allowed := '{}';
+  limited := '{}';
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN  -- each queue's scan has its own start (walk.sql)
+    RETURN;
+  ELSIF NOT @alkstore@._has_limits() THEN
+    allowed := shares;
+    RETURN;
+  END IF;
+
+  SELECT * INTO of_prefix FROM @alkstore@._queue_limit q WHERE q.queue = base || '/tenant=';
+  IF FOUND THEN
+    names := @alkstore@._lock_limits(names);  -- before the snapshot in which they are read
+    limited := array_remove(names, base);
+    has_slots := of_prefix.concurrency IS NOT NULL;
+    has_rate := of_prefix.rate IS NOT NULL;
+  END IF;
+  FOR own IN
+    SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
+    LEFT JOIN LATERAL (
+      SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held
+      FROM @alkstore@._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
+  LOOP
+    IF own.name = base THEN
+      EXIT WHEN coalesce(own.concurrency, own.rate) IS NOT NULL;
+    ELSE
+      EXIT WHEN prefetches AND has_rate OR (own.concurrency, own.rate, own.per_s)
+        IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s);
+    END IF;
+    i := i + 1;
+    CONTINUE WHEN coalesce(own.concurrency, own.rate) IS NULL;
+    limit_rows[i] := own.place;
+    -- While a short list leaves enough room, it does not matter which of its claims have ended.
+    IF NOT has_rate AND cardinality(own.held) <= least(own.concurrency - shares[i], short_list) THEN
+      helds[i] := own.held::text;
+    ELSE
+      free := @alkstore@._allowance(own.whole, shares[i], moment);
+      shares[i] := greatest(free.jobs, 0);
+      helds[i] := free.held::text;
+    END IF;
+  END LOOP;
+  allowed := shares[1:i];
+END $$;
+
+-- Takes the queues' advisory locks up to the first that is not free, and returns the names before that one.
+CREATE OR REPLACE FUNCTION @alkstore@._lock_limits(names text[]) RETURNS text[]
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  FOR i IN 1..cardinality(names) LOOP
+    IF NOT pg_try_advisory_xact_lock(@alkstore@._limit_key(names[i])) THEN
+      RETURN names[1:i - 1];
+    END IF;
+  END LOOP;
+  RETURN names;
+END $$;
+
+-- Does the work of the fast path (pick.sql) for the first queues, up to one that has no job or needs _claim. `counts`
+-- says how many of the `ids` belong to each.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_shares(
+  names text[], allowed bigint[], moment timestamptz, prefetches boolean, OUT ids bigint[], OUT counts int[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  pages bigint := @alkstore@._pages_read();
+  share record;
+BEGIN
+  ids := '{}';
+  counts := '{}';
+  FOR share IN
+    SELECT p.* FROM (SELECT unnest(names[1:cardinality(allowed)]), unnest(allowed)) u (name, n),
+    LATERAL (
+      SELECT array_agg(l.id) AS ids, bool_or(l.has_lapsed OR l.needs_choice) AS needs_claim
+      FROM (
+        SELECT j.id, j.claim_expires_at IS NOT NULL AS has_lapsed, @alkstore@._needs_choice(
+          j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+          prefetches) AS needs_choice
+        FROM @alkstore@._job j
+        WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        ORDER BY -j.priority, j.run_at, j.id
+        LIMIT CASE WHEN EXISTS (  -- lock nothing if jobs outside the ready index are due
+          SELECT 1 FROM @alkstore@._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0)
+          THEN 0 ELSE u.n END
+        FOR NO KEY UPDATE SKIP LOCKED) l) p
+  LOOP
+    EXIT WHEN share.ids IS NULL OR share.needs_claim;
+    ids := ids || share.ids;
+    counts := counts || cardinality(share.ids);
+  END LOOP;
+
+  pages := @alkstore@._pages_read() - pages;
+  IF @alkstore@._is_long_scan(pages, cardinality(ids), cardinality(allowed)) THEN
+    FOR share IN
+      SELECT j.queue, array_agg(j.id ORDER BY -j.priority, j.run_at, j.id) AS ids
+      FROM @alkstore@._job j WHERE j.id = ANY (_pick_shares.ids) GROUP BY j.queue
+    LOOP
+      PERFORM @alkstore@._shorten_walk(share.queue, moment, share.ids, '{}', pages, 0);
+    END LOOP;
+  END IF;
+END $$;
+
+-- Charges the result of _pick_shares to the limits from _admit_shares. Without a rate, one statement is enough.
+CREATE OR REPLACE FUNCTION @alkstore@._charge_shares(
+  names text[], moment timestamptz, ids bigint[], counts int[], limit_rows tid[], helds text[], has_rate boolean)
+RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  share bigint[];
+  done int := 0;
+BEGIN
+  FOR i IN 1..cardinality(counts) LOOP
+    share := ids[done + 1:done + counts[i]];
+    done := done + counts[i];
+    CONTINUE WHEN limit_rows[i] IS NULL;
+    IF has_rate THEN
+      PERFORM @alkstore@._record_admitted(names[i], moment, helds[i]::bigint[], share, limit_rows[i]);
+    ELSE
+      helds[i] := (helds[i]::bigint[] || share)::text;
+    END IF;
+  END LOOP;
+  IF NOT has_rate THEN
+    UPDATE @alkstore@._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
+    WHERE l.ctid = ANY (limit_rows[1:cardinality(counts)])
+      AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+  END IF;
+END $$;
+
+-- claim_next claims from a queue and its tenants in turns. rotation.sql finds the queues whose turn it is, and
+-- shares.sql claims from them.
+--
+-- Changes: _turn, and the tables that claim_with_capacity changes.
+-- Locks: under a shared limit, the base queue's advisory lock, for which a call without `capacity` waits up to 250 ms.
+--   Then the advisory lock of a free lane, the locks of claim_with_capacity for each queue, and the lane's row in
+--   _turn.
+--
+-- An example: the tenants c, b and a have 5, 1 and 5 jobs. They take turns in that order, and a had the last turn. A
+-- worker asks for 7 jobs. That takes two passes of the loop in _claim_turns:
+--
+--   Step                                                      Pass 1          Pass 2
+--   _pass_quota    counts the jobs that are missing           7               1
+--   _line_up       lists the open queues after the position   c, b, a         a, c
+--   _deal_shares   deals the jobs to them like cards          c 3, b 2, a 2   a 1
+--   _claim_shares  claims those shares                        c 3, b 1, a 2   a 1
+--   _end_turns     moves the position to the last turn dealt  c               a
+--   _drop_spent    drops the queues that fell short           b
+--
+-- The position is saved in _turn, so the next call starts with c. A queue is open unless it is paused or at its limit.
 
 -- claim_next for a base queue that has or had tenants.
 CREATE OR REPLACE FUNCTION @alkstore@._claim_turns(
@@ -9935,37 +10438,19 @@ DECLARE
   moment timestamptz := @alkstore@._now();
   receipt record;
   is_shared boolean;
-  shared @alkstore@._queue_limit%ROWTYPE;
-  shared_row tid;
-  shared_held bigint[];
-  free record;
-  own_lane int := 0;
-  turn record;  -- a row of _turn
-  must_save boolean;
-  scan record;
-  has_scanned boolean;
-  ring record;
-  budget bigint := 200::bigint;
-  turn_size bigint;
-  names text[];  -- the next open queues
-  is_final boolean := false;  -- `names` has all the queues that this call may still use
-  uses_recent boolean := false;  -- `names` comes from turn.recent, so the claims do not move the position
-  ahead int;  -- how many of `names` lie between the position and the place where the call gave up on the ring
-  spent text[] := ARRAY[base || '/tenant=__alkstore_notices'];  -- queues that get no further turn in this call
-  visits int := 0;
-  wanted bigint;
-  most bigint;
-  k int;
-  shares bigint[];
-  last int;
+  rotation record;  -- a _rotation (rotation.sql)
+  quota record;
+  deal record;
   job @alkstore@.claim_result;
   delivered text[];  -- the queue of each job of this pass
   taken int := 0;
-  ids bigint[];
+  turns int := 0;
+  reason text;
+  ids bigint[];  -- these three are for the receipt
   attempts bigint[];
   last_deadline timestamptz;
-  reason text;
 BEGIN
+  -- 1. Refuse a repeated request or a paused queue, and lock any shared limit.
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := @alkstore@._latest_receipt(base, @alkstore@._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -9973,170 +10458,129 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  SELECT EXISTS (SELECT FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base) INTO is_shared
-  WHERE NOT EXISTS (SELECT FROM @alkstore@._paused_queue p WHERE p.queue = base);
-  IF NOT FOUND THEN
+  IF @alkstore@._has_pauses() AND @alkstore@._is_paused(base) THEN
     RETURN;
-  ELSIF is_shared AND NOT @alkstore@._take_turn(base, may_block) THEN  -- before the lane, so that all workers use the same one
+  END IF;
+  PERFORM FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+  is_shared := FOUND;
+  IF is_shared AND NOT @alkstore@._take_turn(base, may_block) THEN  -- first, so that all workers use the same lane
     RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, 'locked');
     RETURN;
   END IF;
-  WHILE NOT pg_try_advisory_xact_lock(@alkstore@._lane_key(base, own_lane)) LOOP
-    own_lane := own_lane + 1;
-  END LOOP;
-  turn := coalesce(
-    (SELECT t FROM @alkstore@._turn t WHERE t.queue = base AND t.lane = own_lane ORDER BY t.revision DESC LIMIT 1),
-    ROW(base, own_lane, 0, base, NULL, NULL, '{}', NULL, NULL)::@alkstore@._turn);
-  has_scanned := turn.scanned IS NOT NULL OR turn.scanned_at IS DISTINCT FROM moment;
-  IF has_scanned THEN
-    scan := @alkstore@._promote_tenants(base, turn.scanned, 1000, moment);
-    must_save := scan.seen > 50 OR coalesce(turn.scanned, scan.rest) IS NOT NULL;  -- a short scan costs less than a write
-    turn.scanned := scan.rest;
-    turn.scanned_at := moment;
-  END IF;
 
-  -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. One of these could use up a shared limit.
-  turn_size := CASE WHEN n - capacity >= 32 AND NOT is_shared THEN (n - capacity) / 4 ELSE 1 END;
+  rotation := @alkstore@._start_rotation(base, moment);
   LOOP
-    wanted := n - taken;
-    IF is_shared THEN
-      SELECT l AS whole, l.ctid AS place INTO free FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
-      shared := free.whole;
-      shared_row := free.place;
-      free := @alkstore@._allowance(shared, CASE WHEN shared.rate IS NOT NULL THEN capacity - taken END, @alkstore@._now());
-      shared_held := free.held;
-      wanted := least(wanted, free.jobs);
-      IF wanted <= 0 THEN
-        reason := CASE WHEN taken >= capacity AND shared.rate IS NOT NULL THEN 'capacity' ELSE 'shared_limit' END;
-        EXIT;
-      END IF;
+    -- 2. Divide the missing jobs among the next open queues.
+    quota := @alkstore@._pass_quota(base, n - taken, capacity - taken, is_shared);
+    reason := coalesce(quota.reason, reason);
+    EXIT WHEN quota.jobs <= 0;
+    rotation := @alkstore@._line_up(rotation, quota.turns, moment);
+    IF rotation.names = '{}' AND taken = 0 THEN
+      rotation := @alkstore@._look_again(rotation, quota.turns, moment);
     END IF;
-    most := least((wanted - 1) / turn_size + 1, 500);
-    wanted := least(wanted, 500 * turn_size);
+    EXIT WHEN rotation.names = '{}';
+    deal := @alkstore@._deal_shares(rotation.names, quota.jobs, quota.turns);
 
-    IF NOT is_final THEN
-      uses_recent := turn.goal IS NULL AND turn.searched_at IS NOT DISTINCT FROM moment;
-      IF NOT uses_recent THEN
-        ring := @alkstore@._next_turns(base, turn.served, most, spent, moment, budget);
-        names := ring.names;
-        budget := ring.budget;
-        is_final := ring.is_whole IS TRUE;
-        reason := coalesce(reason, CASE WHEN ring.is_held THEN 'limit' END);
-        IF budget <= 0 THEN
-          IF turn.goal IS NULL THEN
-            turn.goal := turn.served;
-            turn.searched_at := moment;
-          END IF;
-          -- The position must not pass an open queue before its turn, because the call may end first.
-          ahead := cardinality(names);
-          IF ahead = 0 THEN
-            turn := @alkstore@._move_turn(turn, ring.last);
-          END IF;
-          turn.recent := names || ARRAY(SELECT u.name FROM unnest(turn.recent) u (name) WHERE u.name <> ALL (names));
-          uses_recent := true;
-          must_save := true;
-        END IF;
-      END IF;
-      IF uses_recent THEN
-        names := (@alkstore@._open_queues(base, spent, moment, turn.recent)).names;
-        is_final := true;
-        reason := coalesce(reason, 'limit');
-      END IF;
-    END IF;
-    IF names = '{}' THEN
-      -- A job can become due within a second, as by end_claims. With few tenants, an empty result is exact.
-      EXIT WHEN taken > 0 OR has_scanned OR uses_recent OR (@alkstore@._promote_tenants(base, NULL, 50, moment)).promoted = 0;
-      has_scanned := true;
-      is_final := false;
-      CONTINUE;
-    END IF;
-
-    -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
-    k := least(cardinality(names), most)::int;
-    shares := array_fill(wanted / k + 1, ARRAY[(wanted % k)::int]) || array_fill(wanted / k, ARRAY[k - (wanted % k)::int]);
-    last := CASE WHEN k = most THEN k ELSE ((wanted - 1) % k)::int + 1 END;
+    -- 3. Claim their shares.
     delivered := '{}';
     FOR job IN
       SELECT * FROM @alkstore@._claim_shares(
-        base, worker_id, names[1:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
+        base, worker_id, deal.names, deal.shares, quota.jobs, capacity - taken, idle AND taken = 0,
+        quota.shared_row, quota.shared_held)
     LOOP
-      IF job.job_id IS NULL THEN
-        reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
-        CONTINUE;
+      IF job.job_id IS NOT NULL THEN
+        RETURN NEXT job;
+        delivered := delivered || job.queue;
+        ids := ids || job.job_id;
+        attempts := attempts || job.attempt;
+        last_deadline := greatest(last_deadline, job.claim_expires_at);
+      ELSIF job.stopped_by = 'limit' THEN
+        rotation.is_held := true;
+      ELSE
+        reason := job.stopped_by;
       END IF;
-      RETURN NEXT job;
-      ids := ids || job.job_id;
-      attempts := attempts || job.attempt;
-      delivered := delivered || job.queue;
-      last_deadline := greatest(last_deadline, job.claim_expires_at);
     END LOOP;
     taken := taken + cardinality(delivered);
-    IF job.alone OR reason IN ('capacity', 'alone', 'shared_limit') THEN  -- the queues that got no job keep their turns
-      last := array_position(names, delivered[cardinality(delivered)]);
-      n := CASE WHEN job.alone THEN taken ELSE n END;
-      EXIT WHEN last IS NULL;
-    END IF;
-    IF uses_recent OR turn.goal IS NOT NULL THEN
-      FOR i IN 1..k LOOP
-        turn.recent := CASE WHEN i <= last THEN array_remove(turn.recent, names[i]) ELSE turn.recent END;
-        IF names[i] = ANY (delivered) AND names[i] <> ALL (turn.recent) THEN
-          turn.recent := turn.recent || names[i];
-        END IF;
-      END LOOP;
-      must_save := true;
-    END IF;
-    IF NOT uses_recent THEN
-      turn := @alkstore@._move_turn(turn, names[last]);
-    ELSIF ahead > 0 THEN
-      turn := @alkstore@._move_turn(turn, CASE
-        WHEN last < ahead AND (job.alone OR reason IN ('capacity', 'alone', 'shared_limit')) THEN names[last] ELSE ring.last END);
-      ahead := 0;
-    END IF;
-    EXIT WHEN taken = n OR reason IN ('capacity', 'alone', 'shared_limit');
 
-    visits := visits + k;
-    IF visits >= 500 THEN  -- each queue can take an advisory lock, and more could fill the server's lock table
-      reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
-      must_save := true;
+    -- 4. Move on, and make another pass if a queue had less than its share.
+    IF @alkstore@._ends_call(job.alone, reason) THEN  -- the queues after the last job keep their turns
+      deal.last := array_position(deal.names, delivered[cardinality(delivered)]);
+      rotation := @alkstore@._end_turns(rotation, deal.last, delivered, is_cut_short => true);
       EXIT;
     END IF;
-    FOR i IN 1..k LOOP
-      IF cardinality(array_positions(delivered, names[i])) < shares[i] THEN
-        spent := spent || names[i];
-        -- An empty claim costs more than passing a queue, and passing a queue that had a job is free.
-        budget := budget + CASE WHEN names[i] = ANY (delivered) THEN 1 ELSE -2 END;
-        names[i] := NULL;
-      END IF;
-    END LOOP;
-    names := array_remove(names[last + 1:] || names[1:last], NULL);
+    rotation := @alkstore@._end_turns(rotation, deal.last, delivered, is_cut_short => false);
+    EXIT WHEN taken = n;
+    turns := turns + cardinality(deal.names);
+    IF turns >= @alkstore@._max_turns() THEN
+      reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
+      rotation.must_save := true;
+      EXIT;
+    END IF;
+    rotation := @alkstore@._drop_spent(rotation, deal.last, delivered, deal.shares);
   END LOOP;
 
-  IF taken < n THEN
-    IF coalesce(reason, 'limit') IN ('limit', 'locked') AND (turn.scanned IS NOT NULL OR uses_recent AND turn.goal IS NOT NULL) THEN
-      reason := 'more';
-    END IF;
+  -- 5. Explain a short result, and save the position and the receipt.
+  IF taken < n AND job.alone IS NOT TRUE THEN
+    reason := @alkstore@._why_short(rotation, reason);
     IF reason IS NOT NULL THEN
       RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, reason);
     END IF;
   END IF;
-  IF taken > 0 OR must_save THEN
-    IF cardinality(turn.recent) > 64 THEN
-      turn.recent := '{}';
-      turn.goal := NULL;
-      turn.searched_at := NULL;
-    END IF;
-    UPDATE @alkstore@._turn t SET
-      revision = t.revision + 1, served = turn.served, goal = turn.goal, searched_at = turn.searched_at, recent = turn.recent,
-      scanned = turn.scanned, scanned_at = turn.scanned_at
-    WHERE t.queue = base AND t.lane = own_lane AND t.revision = turn.revision;
-    IF NOT FOUND THEN
-      INSERT INTO @alkstore@._turn SELECT turn.* ON CONFLICT DO NOTHING;
-    END IF;
+  IF taken > 0 OR rotation.must_save THEN
+    PERFORM @alkstore@._save_rotation(rotation);
   END IF;
-  IF instance IS NOT NULL AND taken > 0 THEN
-    instance := @alkstore@._write_receipt(
-      base, instance, request, receipt.replaced, ids, attempts, date_part('epoch', last_deadline - moment)::bigint, moment);
+  IF taken > 0 AND instance IS NOT NULL THEN
+    PERFORM @alkstore@._write_receipt(
+      base, instance, request, receipt.replaced, ids, attempts, date_part('epoch', last_deadline - moment)::bigint,
+      moment);
   END IF;
+END $$;
+
+-- How many of the `missing` jobs one pass may claim, and in how many turns. If it may claim none, `reason` says why.
+-- `shared_row` and `shared_held` are as in _admission (admit.sql).
+CREATE OR REPLACE FUNCTION @alkstore@._pass_quota(
+  base text, missing bigint, capacity bigint, is_shared boolean,
+  OUT jobs bigint, OUT turns bigint, OUT reason text, OUT shared_row tid, OUT shared_held bigint[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  large_prefetch CONSTANT int := 32;
+  turn_size bigint := 1::bigint;
+  shared record;
+  free record;
+BEGIN
+  jobs := missing;
+  IF is_shared THEN
+    SELECT l AS whole, l.ctid AS place, l.rate IS NOT NULL AS has_rate INTO shared
+    FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+    free := @alkstore@._allowance(shared.whole, CASE WHEN shared.has_rate THEN capacity END, @alkstore@._now());
+    shared_row := shared.place;
+    shared_held := free.held;
+    jobs := least(jobs, free.jobs);
+    IF jobs <= 0 THEN
+      reason := CASE WHEN capacity <= 0 AND shared.has_rate THEN 'capacity' ELSE 'shared_limit' END;
+    END IF;
+  ELSIF missing - capacity >= large_prefetch THEN
+    -- Such jobs are short, and cost less in longer turns. Under a shared limit, one long turn could use it all.
+    turn_size := (missing - capacity) / 4;
+  END IF;
+  jobs := least(jobs, @alkstore@._max_turns() * turn_size);
+  turns := (jobs - 1) / turn_size + 1;
+END $$;
+
+-- Divides `jobs` evenly among the first `turns` queues. With fewer queues than turns, the shares are those of several
+-- laps. `last` is the position of the queue that has the last turn.
+CREATE OR REPLACE FUNCTION @alkstore@._deal_shares(
+  INOUT names text[], jobs bigint, turns bigint, OUT shares bigint[], OUT last int)
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+DECLARE
+  queues int := least(cardinality(names), turns)::int;
+  larger int := (jobs % queues)::int;  -- this many queues get one more job
+BEGIN
+  names := names[1:queues];
+  shares := array_fill(jobs / queues + 1, ARRAY[larger]) || array_fill(jobs / queues, ARRAY[queues - larger]);
+  last := CASE WHEN queues = turns OR larger = 0 THEN queues ELSE larger END;
 END $$;
 
 CREATE OR REPLACE FUNCTION @alkstore@.claim_next(
@@ -10156,26 +10600,32 @@ BEGIN
   n := least(coalesce(n, 1), 2147483647);
   capacity := coalesce(@alkstore@._check_option('capacity', capacity, 0), n);
   IF n > capacity THEN  -- as in claim_with_key_prefetch
-    PERFORM set_config('alkstore._prefetch_slots', 'on', true), set_config('alkstore._prefetch_keys', CASE WHEN prefetch_keys THEN 'on' ELSE '' END, true);
+    PERFORM set_config('alkstore._prefetch_slots', 'on', true),
+      set_config('alkstore._prefetch_keys', CASE WHEN prefetch_keys THEN 'on' ELSE '' END, true);
   END IF;
   IF n > 0 AND strpos(queue, '/tenant=') = 0 THEN
     -- The row comes first, because the jobs' indexes can have many dead entries.
     IF pg_relation_size('@alkstore@._turn'::regclass, 'main') > 0 THEN
-      SELECT true INTO has_tenants FROM @alkstore@._turn t WHERE t.queue = claim_next.queue ORDER BY t.lane DESC, t.revision DESC LIMIT 1;
+      SELECT true INTO has_tenants FROM @alkstore@._turn t WHERE t.queue = claim_next.queue
+      ORDER BY t.lane DESC, t.revision DESC LIMIT 1;
     END IF;
     IF has_tenants IS NULL THEN
       has_tenants := coalesce(
         (SELECT true FROM @alkstore@._job j
-         WHERE j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue DESC LIMIT 1),
+         WHERE j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>'
+         ORDER BY j.queue DESC LIMIT 1),
         (SELECT true FROM @alkstore@._job j
-         WHERE NOT j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue LIMIT 1));
+         WHERE NOT j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>'
+         ORDER BY j.queue LIMIT 1));
     END IF;
   END IF;
   IF has_tenants THEN
-    RETURN QUERY SELECT * FROM @alkstore@._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
+    RETURN QUERY
+    SELECT * FROM @alkstore@._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
   ELSE
     RETURN QUERY
-    SELECT * FROM @alkstore@._claim(claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+    SELECT * FROM @alkstore@._claim(
+      claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
     ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
   END IF;
   IF n > capacity THEN
@@ -10690,6 +11140,10 @@ BEGIN
       RETURN value;
     END $body$
   $create$, target, pg_catalog.format('%I._job', target));
+  -- Queries call these functions on the node. If alkstore was installed before Citus, only replacing them copies them.
+  FOREACH name IN ARRAY '{_runs_alone,_needs_choice,_is_of_tenant,_extended_until}'::text[] LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+  END LOOP;
   -- Citus puts the argument values into the query that it sends to the node, which requires a custom plan.
   FOR call IN
     SELECT p.oid FROM pg_catalog.pg_proc p
@@ -13658,6 +14112,69 @@ BEGIN
   END IF;
 END $$;
 
+-- The current code calls nothing in this file. A call that is blocked during an upgrade resumes with its old function
+-- body, which needs these functions. Each comment names the last release that does. upgrades/0.9.0.sql and 0.11.0.sql
+-- have three more.
+
+-- Claims of 0.3.
+CREATE OR REPLACE FUNCTION @alkstore@._alone(j @alkstore@._job) RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 $$;
+CREATE OR REPLACE FUNCTION @alkstore@._pick(j @alkstore@._job) RETURNS bigint
+LANGUAGE sql IMMUTABLE
+AS $$
+  SELECT CASE WHEN @alkstore@._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
+$$;
+
+-- Claims of 0.8, if their jobs expire meanwhile.
+CREATE OR REPLACE FUNCTION @alkstore@._claim(queue text, worker_id text, n bigint) RETURNS SETOF @alkstore@.claimed_job
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  RETURN QUERY
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM @alkstore@._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
+END $$;
+
+-- Claims of 0.24. They negate the IDs of jobs that need a choice, and expect a refused job's negated ID at the end.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_slowly(
+  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
+  capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
+RETURNS bigint[]
+LANGUAGE sql VOLATILE
+AS $$
+  SELECT array_remove(p.ids || -p.refused, NULL)
+  FROM @alkstore@._pick_in_rounds(
+    queue, moment, wanted, (SELECT array_agg(abs(id)) FROM unnest(picked) id), mark, pages, rows_read, capacity, idle) p
+$$;
+
+-- Claims of 0.24. NULL makes them scan from the beginning.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_from_mark(
+  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
+  OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint)
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT NULL::bigint[], NULL::tid[], NULL::bigint[], NULL::bigint $$;
+
+-- claim_next of 0.24.
+CREATE OR REPLACE FUNCTION @alkstore@._move_turn(INOUT turn @alkstore@._turn, name text)
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+BEGIN
+  turn.goal := @alkstore@._goal_after(turn.goal, turn.served, name);
+  turn.served := name;
+END $$;
+
+-- No blocked call needs this function, because its callers already had their locks on _job. It exists because a dump of
+-- the extension from 0.23 or 0.24 can name it in a GRANT.
+CREATE OR REPLACE FUNCTION @alkstore@._pick_merged(
+  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint,
+  capacity bigint)
+RETURNS bigint[]
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT '{}'::bigint[] $$;
+
 -- The grant_* functions give a role the privileges of an application, producer, worker, scheduler, viewer or operator, as in
 -- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
 -- SECURITY DEFINER, so they can grant only what the caller could grant by hand.
@@ -13895,10 +14412,11 @@ BEGIN
       REVOKE ALL ON ALL TABLES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL SEQUENCES IN SCHEMA %1$s FROM %2$s CASCADE;
       REVOKE ALL ON ALL ROUTINES IN SCHEMA %1$s FROM %2$s CASCADE;
-      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s, %9$s, %10$s FROM %2$s CASCADE',
+      REVOKE ALL ON TYPE %3$s, %4$s, %5$s, %6$s, %7$s, %8$s, %9$s, %10$s, %11$s, %12$s, %13$s FROM %2$s CASCADE',
       to_regnamespace('@alkstore@'), grantee, '@alkstore@.claimed_job'::regtype, '@alkstore@.fired_schedule'::regtype,
       '@alkstore@.stream_event'::regtype, '@alkstore@.claim_result'::regtype, '@alkstore@.settled_job'::regtype, '@alkstore@.parent_job'::regtype,
-      '@alkstore@.job_status'::regtype, '@alkstore@.child_result'::regtype);
+      '@alkstore@.job_status'::regtype, '@alkstore@.child_result'::regtype, '@alkstore@._admission'::regtype,
+      '@alkstore@._picked'::regtype, '@alkstore@._rotation'::regtype);
   END LOOP;
 END $$;
 
@@ -13967,6 +14485,10 @@ BEGIN
       RETURN value;
     END $body$
   $create$, target, pg_catalog.format('%I._job', target));
+  -- Queries call these functions on the node. If alkstore was installed before Citus, only replacing them copies them.
+  FOREACH name IN ARRAY '{_runs_alone,_needs_choice,_is_of_tenant,_extended_until}'::text[] LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+  END LOOP;
   -- Citus puts the argument values into the query that it sends to the node, which requires a custom plan.
   FOR call IN
     SELECT p.oid FROM pg_catalog.pg_proc p

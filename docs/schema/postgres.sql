@@ -7,6 +7,51 @@ COMMENT ON SCHEMA alkstore IS 'alkstore: a durable job queue. Start with the vie
 The core calls are enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired.
 Each has a comment with an example.';
 
+CREATE TYPE alkstore._admission AS (
+	wanted bigint,
+	limit_row tid,
+	shared_row tid,
+	moment timestamp with time zone,
+	held bigint[],
+	shared_held bigint[],
+	reason text
+);
+
+COMMENT ON TYPE alkstore._admission IS 'Internal: what the limits of a queue allow one claim.';
+
+CREATE TYPE alkstore._picked AS (
+	ids bigint[],
+	attempts bigint[],
+	longest_s bigint,
+	refused bigint
+);
+
+COMMENT ON TYPE alkstore._picked IS 'Internal: the jobs that a claim has locked.';
+
+CREATE TYPE alkstore._rotation AS (
+	base text,
+	lane integer,
+	revision bigint,
+	served text COLLATE pg_catalog."C",
+	goal text COLLATE pg_catalog."C",
+	searched_at timestamp with time zone,
+	recent text[] COLLATE pg_catalog."C",
+	scanned text COLLATE pg_catalog."C",
+	scanned_at timestamp with time zone,
+	must_save boolean,
+	names text[],
+	is_final boolean,
+	uses_recent boolean,
+	gave_up_at text COLLATE pg_catalog."C",
+	ahead integer,
+	spent text[],
+	budget bigint,
+	is_held boolean,
+	has_scanned boolean
+);
+
+COMMENT ON TYPE alkstore._rotation IS 'Internal: the position of one `claim_next` among the tenants.';
+
 CREATE TYPE alkstore.child_result AS (
 	job_id bigint,
 	queue text,
@@ -39,8 +84,8 @@ CREATE TYPE alkstore.claim_result AS (
 	stopped_by text
 );
 
-COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_next` or `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in which only `queue`
-and `stopped_by` are set.
+COMMENT ON TYPE alkstore.claim_result IS 'A row of `claim_next` or `claim_with_capacity`: either a job, with the columns of `claimed_job`, or a last row in
+which only `queue` and `stopped_by` are set.
 
 - `stopped_by`: NULL for a job. In the last row, it says why the claim returned fewer than `n` jobs: `capacity`,
   `alone`, `limit`, `shared_limit`, `locked`, `duplicate` or, from `claim_next`, `more`.';
@@ -76,7 +121,8 @@ COMMENT ON TYPE alkstore.claimed_job IS 'A claimed job, as returned by `claim` a
   workers, so the worker should run no other job at the same time.
 - `counted_attempt`: the attempt number that `max_attempts` limits, as in "attempt 2 of 3". Unlike `attempt`, it does
   not include released claims, and it starts at 1 again after a revive.
-- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a rate.';
+- `limited`: true if the queue has a limit. Start such a job immediately, because it occupies a slot or part of a
+  rate.';
 
 CREATE TYPE alkstore.fired_schedule AS (
 	name text,
@@ -161,6 +207,76 @@ COMMENT ON TYPE alkstore.stream_event IS 'An event, as returned by `read_stream`
 - `payload`, `published_at`: the event''s JSON and when it was published.
 - `after`: the offset of the previous event or, in the first row, the offset that the read started after. Pass it to
   `save_offset`.';
+
+CREATE FUNCTION alkstore._ack_unlocked(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], moment timestamp with time zone, OUT others bigint[]) RETURNS bigint[]
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ack_ids bigint[] := job_ids;
+  ack_attempts bigint[] := attempts;
+  ending record;
+  first_id bigint;
+  last_id bigint;
+  keep_s bigint;
+BEGIN
+  -- 1. Find the acks, and lock their jobs.
+  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
+    SELECT
+      array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
+      array_agg(i.position) FILTER (WHERE NOT i.is_ack)
+    INTO ack_ids, ack_attempts, others
+    FROM (
+      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
+  END IF;
+  IF coalesce(cardinality(ack_ids), 0) = 0 THEN
+    RETURN;
+  END IF;
+  ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
+  IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
+    others := others || ARRAY(
+      SELECT i.position FROM (
+        SELECT u.*, row_number() OVER (PARTITION BY u.job_id, u.attempt ORDER BY u.position) AS listing
+        FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
+      WHERE i.listing > 1 OR ((i.job_id, i.attempt) IN (
+        SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
+  END IF;
+
+  -- 2. Record and delete the jobs.
+  IF alkstore._has_settings() THEN
+    keep_s := alkstore._history_s(queue);
+    IF keep_s IS NOT NULL THEN
+      PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
+    END IF;
+  END IF;
+  -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
+  first_id := ending.locked[1];
+  last_id := ending.locked[cardinality(ending.locked)];
+  IF last_id - first_id < cardinality(ending.locked) THEN
+    DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
+  ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
+    DELETE FROM alkstore._job j
+    WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
+  ELSE
+    DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
+  END IF;
+
+  -- 3. Unblock whatever has waited for them.
+  IF ending.related IS NOT NULL THEN
+    PERFORM alkstore._end_tracked(ending.related, 'done');
+  END IF;
+  IF ending.has_successor THEN
+    PERFORM alkstore._leave(ending.keyed);
+  ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
+    DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
+  END IF;
+  IF ending.has_slot AND ending.locked IS NOT NULL THEN
+    PERFORM alkstore._wake_freed(queue);
+  ELSIF ending.keyed IS NOT NULL THEN
+    PERFORM alkstore._wake(queue);
+  END IF;
+END $$;
 
 CREATE FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
     LANGUAGE plpgsql
@@ -379,6 +495,29 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._admit_claim(name text, wanted bigint, capacity bigint, moment timestamp with time zone) RETURNS alkstore._admission
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  limit_row tid;
+  shared_row tid;
+  own record;
+BEGIN
+  SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = name;
+  IF NOT FOUND AND strpos(name, '/tenant=') = 0 THEN  -- a tenant may inherit limits
+    RETURN ROW(wanted, NULL, NULL, moment, NULL, NULL, NULL)::alkstore._admission;
+  END IF;
+  IF wanted > capacity AND alkstore._may_prefetch_slots(name) THEN
+    capacity := wanted;
+  END IF;
+  SELECT l.ctid INTO shared_row FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(name);
+  IF FOUND THEN
+    RETURN alkstore._admit_shared(name, capacity, wanted, limit_row, shared_row);
+  END IF;
+  own := alkstore._admit(name, capacity, wanted, limit_row);
+  RETURN ROW(own.wanted, own.limit_row, NULL, own.moment, own.held, NULL, own.reason)::alkstore._admission;
+END $$;
+
 CREATE FUNCTION alkstore._admit_shared(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT shared_held bigint[], OUT reason text) RETURNS record
     LANGUAGE plpgsql
     AS $$
@@ -451,6 +590,59 @@ BEGIN
       wanted := free.jobs;
     END IF;
   END IF;
+END $$;
+
+CREATE FUNCTION alkstore._admit_shares(base text, names text[], shares bigint[], moment timestamp with time zone, prefetches boolean, OUT allowed bigint[], OUT limit_rows tid[], OUT helds text[], OUT limited text[], OUT has_slots boolean, OUT has_rate boolean) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  short_list CONSTANT int := 8;
+  of_prefix alkstore._queue_limit%ROWTYPE;
+  own record;
+  free record;
+  i int := 0;
+BEGIN
+  allowed := '{}';
+  limited := '{}';
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN  -- each queue's scan has its own start (walk.sql)
+    RETURN;
+  ELSIF NOT alkstore._has_limits() THEN
+    allowed := shares;
+    RETURN;
+  END IF;
+
+  SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = base || '/tenant=';
+  IF FOUND THEN
+    names := alkstore._lock_limits(names);  -- before the snapshot in which they are read
+    limited := array_remove(names, base);
+    has_slots := of_prefix.concurrency IS NOT NULL;
+    has_rate := of_prefix.rate IS NOT NULL;
+  END IF;
+  FOR own IN
+    SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
+    LEFT JOIN LATERAL (
+      SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held
+      FROM alkstore._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
+  LOOP
+    IF own.name = base THEN
+      EXIT WHEN coalesce(own.concurrency, own.rate) IS NOT NULL;
+    ELSE
+      EXIT WHEN prefetches AND has_rate OR (own.concurrency, own.rate, own.per_s)
+        IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s);
+    END IF;
+    i := i + 1;
+    CONTINUE WHEN coalesce(own.concurrency, own.rate) IS NULL;
+    limit_rows[i] := own.place;
+    -- While a short list leaves enough room, it does not matter which of its claims have ended.
+    IF NOT has_rate AND cardinality(own.held) <= least(own.concurrency - shares[i], short_list) THEN
+      helds[i] := own.held::text;
+    ELSE
+      free := alkstore._allowance(own.whole, shares[i], moment);
+      shares[i] := greatest(free.jobs, 0);
+      helds[i] := free.held::text;
+    END IF;
+  END LOOP;
+  allowed := shares[1:i];
 END $$;
 
 CREATE FUNCTION alkstore._advance_job_ids() RETURNS void
@@ -911,6 +1103,43 @@ CREATE FUNCTION alkstore._channel(queue text) RETURNS text
   END
 $$;
 
+CREATE FUNCTION alkstore._charge_limits(queue text, moment timestamp with time zone, admitted alkstore._admission, picked bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF admitted.limit_row IS DISTINCT FROM admitted.shared_row THEN
+    PERFORM alkstore._record_admitted(queue, moment, admitted.held, picked, admitted.limit_row);
+  END IF;
+  IF admitted.shared_row IS NOT NULL THEN
+    PERFORM alkstore._record_admitted(
+      alkstore._shared_name(queue), moment, admitted.shared_held, picked, admitted.shared_row);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._charge_shares(names text[], moment timestamp with time zone, ids bigint[], counts integer[], limit_rows tid[], helds text[], has_rate boolean) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  share bigint[];
+  done int := 0;
+BEGIN
+  FOR i IN 1..cardinality(counts) LOOP
+    share := ids[done + 1:done + counts[i]];
+    done := done + counts[i];
+    CONTINUE WHEN limit_rows[i] IS NULL;
+    IF has_rate THEN
+      PERFORM alkstore._record_admitted(names[i], moment, helds[i]::bigint[], share, limit_rows[i]);
+    ELSE
+      helds[i] := (helds[i]::bigint[] || share)::text;
+    END IF;
+  END LOOP;
+  IF NOT has_rate THEN
+    UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
+    WHERE l.ctid = ANY (limit_rows[1:cardinality(counts)])
+      AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._check_batch(payloads anycompatible) RETURNS json
     LANGUAGE plpgsql STABLE
     AS $$
@@ -1259,7 +1488,6 @@ DECLARE
   keys_may_wait boolean := current_setting('alkstore._prefetch_keys', true) IS NOT DISTINCT FROM 'on';  -- claim_with_key_prefetch.sql
   can_all_wait boolean;
 BEGIN
-  picked := ARRAY(SELECT abs(p.id) FROM unnest(picked) p (id));
   -- An enqueue that was deduplicated holds FOR KEY SHARE on the existing job until it commits (_add_keyed). That lock does not
   -- conflict with the one that the fast path took, but it does conflict with FOR UPDATE.
   -- The same statement detects the common case, in which every job is the head of its serial_key and none must run alone.
@@ -1274,7 +1502,7 @@ BEGIN
   INTO free, keyed, can_all_start, parents, can_all_wait
   FROM (
     SELECT j.id, j.serial_key, j.gated, j.max_attempts, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
-      (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone
+      alkstore._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone
     FROM alkstore._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
   IF cardinality(free) < cardinality(picked) THEN
@@ -1374,7 +1602,7 @@ BEGIN
         END AS fits
         FROM (
           SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
-            (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 AS alone,
+            alkstore._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone,
             (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts > 1 AS may_wait,
             j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
           FROM alkstore._job j WHERE j.id = ANY (picked)) p) f
@@ -1402,8 +1630,8 @@ CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint) RETURNS SE
 BEGIN
   RETURN QUERY
   SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
-    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
   FROM alkstore._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
 END $$;
 
@@ -1412,26 +1640,16 @@ CREATE FUNCTION alkstore._claim(queue text, worker_id text, n bigint, capacity b
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  wanted bigint := coalesce(_claim.n, 1);
-  -- The starting values of the counters that measure the length of the scan (walk.sql).
-  pages bigint := alkstore._pages_read();
-  rows_read bigint := alkstore._rows_read();
-  picked bigint[];
-  new_attempts bigint[];  -- the attempt that each picked job is about to get
-  longest_s bigint;  -- the longest visibility timeout of the picked jobs
-  marked record;
+  wanted bigint := coalesce(n, 1);
   receipt record;
+  admitted alkstore._admission;  -- all NULL on a queue without limits
+  picked alkstore._picked;
   epoch_s float8;
-  limit_row tid;  -- NULL on a queue without limits
-  held bigint[];  -- the jobs that count toward a concurrency limit, or NULL without one
-  shared_row tid;  -- these two are the same for a shared limit (shared_limit.sql)
-  shared_held bigint[];
-  room bigint;  -- the capacity for limited jobs
   reason text;  -- why the claim returns fewer than n jobs
-  keep_s bigint;
-  recorded bigint[];
 BEGIN
   worker_id := alkstore._pin_shard(alkstore._check_name('worker_id', worker_id));
+
+  -- 1. Refuse a repeated request, or a paused queue.
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := alkstore._latest_receipt(queue, alkstore._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -1439,136 +1657,64 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  -- The size checks are explained in pause.sql. The conditions are nested so that the common case evaluates no subquery.
-  IF wanted <= 0 OR pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
-    IF wanted <= 0 OR EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (_claim.queue, alkstore._base_queue(_claim.queue))) THEN
-      RETURN;
-    END IF;
-  END IF;
-  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT l.ctid INTO limit_row FROM alkstore._queue_limit l WHERE l.queue = _claim.queue;
-    IF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN  -- a tenant may inherit limits
-      room := CASE WHEN wanted > capacity AND alkstore._may_prefetch_slots(queue) THEN wanted ELSE capacity END;
-      SELECT l.ctid INTO shared_row FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(_claim.queue);
-      IF FOUND THEN
-        SELECT * INTO wanted, limit_row, shared_row, moment, held, shared_held, reason
-        FROM alkstore._admit_shared(_claim.queue, room, wanted, limit_row, shared_row);
-      ELSE
-        SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
-        FROM alkstore._admit(_claim.queue, room, wanted, limit_row) a;
-      END IF;
-      IF wanted <= 0 THEN
-        IF capacity IS NOT NULL AND reason IS NOT NULL THEN
-          RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
-        END IF;
-        RETURN;
-      END IF;
-      pages := alkstore._pages_read();  -- the limit's reads are not part of the scan
-      rows_read := alkstore._rows_read();
-    END IF;
-  END IF;
-  -- After a long scan, the session has a mark that says where to start (walk.sql).
-  IF current_setting('alkstore._claim_mark', true) <> '' THEN
-    marked := alkstore._pick_from_mark(queue, moment, wanted, pages, capacity, idle);
-    picked := marked.picked;
-    new_attempts := marked.new_attempts;
-    longest_s := marked.longest_s;
-  END IF;
-
-  IF picked IS NULL THEN
-    -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it locks.
-    -- The IDs are collected in an array, because a semi-join could run the locking subquery again and claim more than n jobs.
-    -- FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
-    SELECT coalesce(p.ids, '{}'), p.new_attempts, p.longest_s INTO picked, new_attempts, longest_s
-    FROM (
-      SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-      FROM (
-        SELECT j.attempts, j.visibility_timeout_s, CASE
-          WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-            OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-          ELSE j.id
-        END AS id
-        FROM alkstore._job j
-        WHERE j.queue = _claim.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-        ORDER BY -j.priority, j.run_at, j.id
-        LIMIT wanted
-        FOR NO KEY UPDATE SKIP LOCKED) l
-      OFFSET 0) p (ids, new_attempts, longest_s)
-    WHERE NOT EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _claim.queue AND NOT j.ready AND j.due_at <= moment);
-    IF picked IS NULL OR 0 > ANY (picked) THEN
-      new_attempts := NULL;
-      picked := alkstore._pick_slowly(queue, moment, wanted, picked, NULL, pages, rows_read, capacity, idle);
-    ELSIF alkstore._pages_read() - pages > 25 + 3 * cardinality(picked) THEN  -- a long scan; see _shorten_walk
-      PERFORM alkstore._shorten_walk(queue, moment, picked, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
-    END IF;
-    IF picked = '{}' THEN
-      RETURN;
-    END IF;
-  END IF;
-  IF picked[cardinality(picked)] < 0 THEN
-    SELECT CASE
-      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 THEN 'alone'
-      ELSE 'capacity'
-    END INTO reason
-    FROM alkstore._job j WHERE j.id = -picked[cardinality(picked)];
-    picked := trim_array(picked, 1);
-    IF picked = '{}' THEN
-      RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
-      RETURN;
-    END IF;
-  ELSIF cardinality(picked) < wanted THEN
-    reason := NULL;  -- the jobs ran out before the limit did
-  END IF;
-
-  IF new_attempts IS NULL THEN
-    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
-    INTO picked, new_attempts, longest_s
-    FROM alkstore._job j WHERE j.id = ANY (picked);
-  END IF;
-
-  -- Read the clock again. Picking may have waited for a table lock, for example during an upgrade, and a lease that counted from
-  -- before the wait could already have expired.
-  moment := alkstore._now();
-  epoch_s := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
-  IF limit_row IS NOT NULL THEN
-    IF limit_row IS DISTINCT FROM shared_row THEN
-      PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
-    END IF;
-    IF shared_row IS NOT NULL THEN
-      PERFORM alkstore._record_admitted(alkstore._shared_name(queue), moment, shared_held, picked, shared_row);
-    END IF;
-  END IF;
-  IF 1 < ANY (new_attempts) AND alkstore._has_settings() THEN
-    keep_s := alkstore._history_s(queue);
-    IF keep_s IS NOT NULL THEN
-      -- A picked job that has a claim has lapsed, even if the clock has been set back since.
-      recorded := ARRAY(
-        SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
-      PERFORM alkstore._record_attempts(recorded, 'lapsed', NULL, moment, 'infinity', keep_s);
-    END IF;
-  END IF;
-  RETURN QUERY
-  UPDATE alkstore._job j SET
-    worker_id = _claim.worker_id,
-    claimed_at = moment,
-    attempts = j.attempts + 1,
-    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-    ready = false,
-    slot = CASE WHEN held IS NOT NULL THEN true END,
-    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
-    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
-  RETURNING
-    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, limit_row IS NOT NULL, NULL::text;
-  IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
-    RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle, instance, request);
+  IF wanted <= 0 OR alkstore._has_pauses() AND alkstore._is_paused(queue) THEN
     RETURN;
   END IF;
-  IF instance IS NOT NULL THEN
-    instance := alkstore._write_receipt(queue, instance, request, receipt.replaced, picked, new_attempts, longest_s, moment);
+
+  -- 2. Ask the limits how many jobs may start.
+  IF alkstore._has_limits() THEN
+    admitted := alkstore._admit_claim(queue, wanted, capacity, moment);
+    wanted := admitted.wanted;
+    moment := admitted.moment;
+    reason := admitted.reason;
   END IF;
+
+  -- 3. Lock that many jobs.
+  IF wanted > 0 THEN
+    picked := alkstore._pick_jobs(queue, moment, wanted, capacity, idle);
+    IF picked.refused IS NOT NULL THEN
+      reason := alkstore._why_refused(picked.refused);
+    ELSIF cardinality(picked.ids) < wanted THEN
+      reason := NULL;  -- the jobs ran out before the limit did
+    END IF;
+  END IF;
+
+  -- 4. Lease them.
+  IF picked.ids <> '{}' THEN
+    moment := alkstore._now();  -- a lease starts after any wait for a table lock, such as that of an upgrade
+    IF admitted.limit_row IS NOT NULL THEN
+      PERFORM alkstore._charge_limits(queue, moment, admitted, picked.ids);
+    END IF;
+    IF 1 < ANY (picked.attempts) AND alkstore._has_settings() THEN
+      PERFORM alkstore._record_lapses(queue, moment, picked.ids);
+    END IF;
+    -- A copy of _lease (lease.sql), which `make lint` compares. The call would add 8% to a claim of one job.
+    epoch_s := date_part('epoch', moment);
+    RETURN QUERY
+    UPDATE alkstore._job j SET
+      worker_id = _claim.worker_id,
+      claimed_at = moment,
+      attempts = j.attempts + 1,
+      claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
+      ready = false,
+      slot = CASE WHEN admitted.held IS NOT NULL THEN true END,
+      due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
+      lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
+    WHERE j.id = ANY (picked.ids) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+    RETURNING
+      j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
+      j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+      j.attempts - j.released, admitted.limit_row IS NOT NULL, NULL::text;
+    IF NOT FOUND THEN  -- every picked job has expired in the meantime, so start over
+      RETURN QUERY SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle, instance, request);
+      RETURN;
+    END IF;
+    IF instance IS NOT NULL THEN
+      PERFORM alkstore._write_receipt(
+        queue, instance, request, receipt.replaced, picked.ids, picked.attempts, picked.longest_s, moment);
+    END IF;
+  END IF;
+
   IF capacity IS NOT NULL AND reason IS NOT NULL THEN
     RETURN QUERY SELECT * FROM alkstore._stop_row(queue, reason);
   END IF;
@@ -1578,126 +1724,46 @@ CREATE FUNCTION alkstore._claim_shares(base text, worker_id text, names text[], 
     LANGUAGE plpgsql
     AS $$
 DECLARE
+  -- Unlike _claim, this reads the clock only once, so that the rates are charged to the second of claimed_at. The
+  -- caller's reads have already waited for any upgrade.
   moment timestamptz := alkstore._now();
-  of_prefix alkstore._queue_limit%ROWTYPE;
-  -- With a mark, each queue's scan has its own start (walk.sql).
-  together text[] := CASE WHEN current_setting('alkstore._claim_mark', true) <> '' THEN '{}' ELSE names END;
-  allowed bigint[] := shares;
-  limit_rows tid[];
-  helds text[];  -- as text, because the arrays differ in length
-  t record;
-  free record;
-  done int := 0;
-  pages bigint;
-  picked bigint[] := '{}'::bigint[];
+  admitted record;
+  picked record;
   taken int;
-  epoch_s float8;
   job alkstore.claim_result;
 BEGIN
-  -- Unlike _claim, this reads the clock only once, so that the rates are charged to the second of claimed_at. The caller's reads
-  -- have already waited for any upgrade.
-  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT * INTO of_prefix FROM alkstore._queue_limit q WHERE q.queue = base || '/tenant=';
-    IF FOUND THEN
-      FOR i IN 1..cardinality(together) LOOP  -- before the snapshot in which their limits are read
-        CONTINUE WHEN pg_try_advisory_xact_lock(alkstore._limit_key(together[i]));
-        together := together[1:i - 1];
-        EXIT;
-      END LOOP;
-    END IF;
-    FOR t IN
-      SELECT u.name, l.* FROM (SELECT unnest(together)) u (name) LEFT JOIN LATERAL (
-        SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held FROM alkstore._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
-    LOOP
-      EXIT WHEN CASE WHEN t.name = base THEN coalesce(t.concurrency, t.rate) IS NOT NULL
-        ELSE (t.concurrency, t.rate, t.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s) OR wanted > capacity AND t.rate > 0 END;
-      done := done + 1;
-      CONTINUE WHEN coalesce(t.concurrency, t.rate) IS NULL;
-      limit_rows[done] := t.place;
-      -- While a short list leaves enough room, it does not matter which of its claims have ended.
-      IF t.rate IS NULL AND cardinality(t.held) <= least(t.concurrency - shares[done], 8) THEN
-        helds[done] := t.held::text;
-      ELSE
-        free := alkstore._allowance(t.whole, shares[done], moment);
-        allowed[done] := greatest(free.jobs, 0);
-        helds[done] := free.held::text;
-      END IF;
-    END LOOP;
-    together := together[1:done];
-    done := 0;
-  END IF;
-
-  pages := alkstore._pages_read();
-  FOR t IN
-    SELECT ARRAY(
-      SELECT CASE
-        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-        WHEN j.claim_expires_at IS NOT NULL THEN 0  -- _claim records the lapse
-        ELSE j.id END
-      FROM alkstore._job j
-      WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-      ORDER BY -j.priority, j.run_at, j.id
-      LIMIT CASE WHEN EXISTS (SELECT 1 FROM alkstore._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0) THEN 0 ELSE u.n END
-      FOR NO KEY UPDATE SKIP LOCKED) AS ids
-    FROM (SELECT unnest(together), unnest(allowed[1:cardinality(together)])) u (name, n)
-  LOOP
-    EXIT WHEN t.ids = '{}' OR 0 >= ANY (t.ids);
-    done := done + 1;
-    picked := picked || t.ids;
-    CONTINUE WHEN limit_rows[done] IS NULL;
-    IF of_prefix.rate IS NULL THEN
-      helds[done] := (helds[done]::bigint[] || t.ids)::text;
-    ELSE
-      PERFORM alkstore._record_admitted(names[done], moment, helds[done]::bigint[], t.ids, limit_rows[done]);
-    END IF;
-  END LOOP;
-
-  taken := cardinality(picked);
+  -- 1. Claim from the first queues together.
+  admitted := alkstore._admit_shares(base, names, shares, moment, prefetches => wanted > capacity);
+  picked := alkstore._pick_shares(names, admitted.allowed, moment, prefetches => wanted > capacity);
+  taken := cardinality(picked.ids);
   IF taken > 0 THEN
-    pages := alkstore._pages_read() - pages;
-    IF pages > 25 * cardinality(together) + 3 * taken THEN  -- a long scan
-      FOR t IN SELECT j.queue, array_agg(j.id ORDER BY -j.priority, j.run_at, j.id) AS ids FROM alkstore._job j WHERE j.id = ANY (picked) GROUP BY 1 LOOP
-        PERFORM alkstore._shorten_walk(t.queue, moment, t.ids, '{}', pages, 0);
-      END LOOP;
-    END IF;
-    epoch_s := date_part('epoch', moment);
     IF shared_row IS NOT NULL THEN
-      PERFORM alkstore._record_admitted(alkstore._shared_name(base), moment, shared_held, picked, shared_row);
+      PERFORM alkstore._record_admitted(alkstore._shared_name(base), moment, shared_held, picked.ids, shared_row);
     END IF;
-    IF limit_rows IS NOT NULL AND of_prefix.rate IS NULL THEN
-      UPDATE alkstore._queue_limit l SET held = helds[array_position(limit_rows, l.ctid)]::bigint[]
-      WHERE l.ctid = ANY (limit_rows[1:done]) AND l.queue IS NOT DISTINCT FROM names[array_position(limit_rows, l.ctid)];
+    IF admitted.limit_rows IS NOT NULL THEN
+      PERFORM alkstore._charge_shares(
+        names, moment, picked.ids, picked.counts, admitted.limit_rows, admitted.helds, admitted.has_rate);
     END IF;
     RETURN QUERY
-    WITH claimed AS (
-      UPDATE alkstore._job j SET
-        worker_id = _claim_shares.worker_id,
-        claimed_at = moment,
-        attempts = j.attempts + 1,
-        claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-        ready = false,
-        slot = CASE WHEN shared_held IS NOT NULL OR of_prefix.concurrency > 0 AND j.queue <> base THEN true END,
-        due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1)
-      WHERE j.id = ANY (picked)
-      RETURNING
-        j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-        j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-        j.attempts - j.released AS counted_attempt,
-        shared_row IS NOT NULL OR of_prefix.per_s IS NOT NULL AND j.queue <> base AS limited, NULL::text AS stopped_by)
-    SELECT * FROM claimed c ORDER BY array_position(picked, c.id);
-    IF allowed <> shares THEN
+    SELECT * FROM alkstore._lease(
+      picked.ids, worker_id, moment,
+      limited => CASE WHEN shared_row IS NOT NULL THEN names ELSE admitted.limited END,
+      with_slots => CASE WHEN shared_held IS NOT NULL THEN names WHEN admitted.has_slots THEN admitted.limited END) c
+    ORDER BY array_position(picked.ids, c.job_id);
+    IF admitted.allowed <> shares[1:cardinality(admitted.allowed)] THEN
       RETURN QUERY SELECT * FROM alkstore._stop_row(base, 'limit');
     END IF;
   END IF;
 
-  FOR i IN done + 1..cardinality(names) LOOP
+  -- 2. Claim from the others one at a time.
+  FOR i IN cardinality(picked.counts) + 1..cardinality(names) LOOP
     FOR job IN
-      SELECT * FROM alkstore._claim(names[i], worker_id, shares[i], greatest(capacity - taken, 0), idle AND taken = 0, NULL, NULL) c
+      SELECT * FROM alkstore._claim(
+        names[i], worker_id, shares[i], greatest(capacity - taken, 0), idle AND taken = 0, NULL, NULL) c
       ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id
     LOOP
       RETURN NEXT job;
-      IF job.alone OR job.stopped_by IN ('capacity', 'alone', 'shared_limit') THEN
+      IF alkstore._ends_call(job.alone, job.stopped_by) THEN
         RETURN;
       END IF;
       taken := taken + num_nonnulls(job.job_id);
@@ -1715,37 +1781,19 @@ DECLARE
   moment timestamptz := alkstore._now();
   receipt record;
   is_shared boolean;
-  shared alkstore._queue_limit%ROWTYPE;
-  shared_row tid;
-  shared_held bigint[];
-  free record;
-  own_lane int := 0;
-  turn record;  -- a row of _turn
-  must_save boolean;
-  scan record;
-  has_scanned boolean;
-  ring record;
-  budget bigint := 200::bigint;
-  turn_size bigint;
-  names text[];  -- the next open queues
-  is_final boolean := false;  -- `names` has all the queues that this call may still use
-  uses_recent boolean := false;  -- `names` comes from turn.recent, so the claims do not move the position
-  ahead int;  -- how many of `names` lie between the position and the place where the call gave up on the ring
-  spent text[] := ARRAY[base || '/tenant=__alkstore_notices'];  -- queues that get no further turn in this call
-  visits int := 0;
-  wanted bigint;
-  most bigint;
-  k int;
-  shares bigint[];
-  last int;
+  rotation record;  -- a _rotation (rotation.sql)
+  quota record;
+  deal record;
   job alkstore.claim_result;
   delivered text[];  -- the queue of each job of this pass
   taken int := 0;
-  ids bigint[];
+  turns int := 0;
+  reason text;
+  ids bigint[];  -- these three are for the receipt
   attempts bigint[];
   last_deadline timestamptz;
-  reason text;
 BEGIN
+  -- 1. Refuse a repeated request or a paused queue, and lock any shared limit.
   IF instance IS NOT NULL OR request IS NOT NULL THEN
     receipt := alkstore._latest_receipt(base, alkstore._check_request(instance, request), moment);
     IF receipt.request >= request THEN
@@ -1753,169 +1801,81 @@ BEGIN
       RETURN;
     END IF;
   END IF;
-  SELECT EXISTS (SELECT FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base) INTO is_shared
-  WHERE NOT EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue = base);
-  IF NOT FOUND THEN
+  IF alkstore._has_pauses() AND alkstore._is_paused(base) THEN
     RETURN;
-  ELSIF is_shared AND NOT alkstore._take_turn(base, may_block) THEN  -- before the lane, so that all workers use the same one
+  END IF;
+  PERFORM FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+  is_shared := FOUND;
+  IF is_shared AND NOT alkstore._take_turn(base, may_block) THEN  -- first, so that all workers use the same lane
     RETURN QUERY SELECT * FROM alkstore._stop_row(base, 'locked');
     RETURN;
   END IF;
-  WHILE NOT pg_try_advisory_xact_lock(alkstore._lane_key(base, own_lane)) LOOP
-    own_lane := own_lane + 1;
-  END LOOP;
-  turn := coalesce(
-    (SELECT t FROM alkstore._turn t WHERE t.queue = base AND t.lane = own_lane ORDER BY t.revision DESC LIMIT 1),
-    ROW(base, own_lane, 0, base, NULL, NULL, '{}', NULL, NULL)::alkstore._turn);
-  has_scanned := turn.scanned IS NOT NULL OR turn.scanned_at IS DISTINCT FROM moment;
-  IF has_scanned THEN
-    scan := alkstore._promote_tenants(base, turn.scanned, 1000, moment);
-    must_save := scan.seen > 50 OR coalesce(turn.scanned, scan.rest) IS NOT NULL;  -- a short scan costs less than a write
-    turn.scanned := scan.rest;
-    turn.scanned_at := moment;
-  END IF;
 
-  -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. One of these could use up a shared limit.
-  turn_size := CASE WHEN n - capacity >= 32 AND NOT is_shared THEN (n - capacity) / 4 ELSE 1 END;
+  rotation := alkstore._start_rotation(base, moment);
   LOOP
-    wanted := n - taken;
-    IF is_shared THEN
-      SELECT l AS whole, l.ctid AS place INTO free FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
-      shared := free.whole;
-      shared_row := free.place;
-      free := alkstore._allowance(shared, CASE WHEN shared.rate IS NOT NULL THEN capacity - taken END, alkstore._now());
-      shared_held := free.held;
-      wanted := least(wanted, free.jobs);
-      IF wanted <= 0 THEN
-        reason := CASE WHEN taken >= capacity AND shared.rate IS NOT NULL THEN 'capacity' ELSE 'shared_limit' END;
-        EXIT;
-      END IF;
+    -- 2. Divide the missing jobs among the next open queues.
+    quota := alkstore._pass_quota(base, n - taken, capacity - taken, is_shared);
+    reason := coalesce(quota.reason, reason);
+    EXIT WHEN quota.jobs <= 0;
+    rotation := alkstore._line_up(rotation, quota.turns, moment);
+    IF rotation.names = '{}' AND taken = 0 THEN
+      rotation := alkstore._look_again(rotation, quota.turns, moment);
     END IF;
-    most := least((wanted - 1) / turn_size + 1, 500);
-    wanted := least(wanted, 500 * turn_size);
+    EXIT WHEN rotation.names = '{}';
+    deal := alkstore._deal_shares(rotation.names, quota.jobs, quota.turns);
 
-    IF NOT is_final THEN
-      uses_recent := turn.goal IS NULL AND turn.searched_at IS NOT DISTINCT FROM moment;
-      IF NOT uses_recent THEN
-        ring := alkstore._next_turns(base, turn.served, most, spent, moment, budget);
-        names := ring.names;
-        budget := ring.budget;
-        is_final := ring.is_whole IS TRUE;
-        reason := coalesce(reason, CASE WHEN ring.is_held THEN 'limit' END);
-        IF budget <= 0 THEN
-          IF turn.goal IS NULL THEN
-            turn.goal := turn.served;
-            turn.searched_at := moment;
-          END IF;
-          -- The position must not pass an open queue before its turn, because the call may end first.
-          ahead := cardinality(names);
-          IF ahead = 0 THEN
-            turn := alkstore._move_turn(turn, ring.last);
-          END IF;
-          turn.recent := names || ARRAY(SELECT u.name FROM unnest(turn.recent) u (name) WHERE u.name <> ALL (names));
-          uses_recent := true;
-          must_save := true;
-        END IF;
-      END IF;
-      IF uses_recent THEN
-        names := (alkstore._open_queues(base, spent, moment, turn.recent)).names;
-        is_final := true;
-        reason := coalesce(reason, 'limit');
-      END IF;
-    END IF;
-    IF names = '{}' THEN
-      -- A job can become due within a second, as by end_claims. With few tenants, an empty result is exact.
-      EXIT WHEN taken > 0 OR has_scanned OR uses_recent OR (alkstore._promote_tenants(base, NULL, 50, moment)).promoted = 0;
-      has_scanned := true;
-      is_final := false;
-      CONTINUE;
-    END IF;
-
-    -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
-    k := least(cardinality(names), most)::int;
-    shares := array_fill(wanted / k + 1, ARRAY[(wanted % k)::int]) || array_fill(wanted / k, ARRAY[k - (wanted % k)::int]);
-    last := CASE WHEN k = most THEN k ELSE ((wanted - 1) % k)::int + 1 END;
+    -- 3. Claim their shares.
     delivered := '{}';
     FOR job IN
       SELECT * FROM alkstore._claim_shares(
-        base, worker_id, names[1:k], shares, wanted, capacity - taken, idle AND taken = 0, shared_row, shared_held)
+        base, worker_id, deal.names, deal.shares, quota.jobs, capacity - taken, idle AND taken = 0,
+        quota.shared_row, quota.shared_held)
     LOOP
-      IF job.job_id IS NULL THEN
-        reason := CASE WHEN job.stopped_by = 'limit' THEN coalesce(reason, 'limit') ELSE job.stopped_by END;
-        CONTINUE;
+      IF job.job_id IS NOT NULL THEN
+        RETURN NEXT job;
+        delivered := delivered || job.queue;
+        ids := ids || job.job_id;
+        attempts := attempts || job.attempt;
+        last_deadline := greatest(last_deadline, job.claim_expires_at);
+      ELSIF job.stopped_by = 'limit' THEN
+        rotation.is_held := true;
+      ELSE
+        reason := job.stopped_by;
       END IF;
-      RETURN NEXT job;
-      ids := ids || job.job_id;
-      attempts := attempts || job.attempt;
-      delivered := delivered || job.queue;
-      last_deadline := greatest(last_deadline, job.claim_expires_at);
     END LOOP;
     taken := taken + cardinality(delivered);
-    IF job.alone OR reason IN ('capacity', 'alone', 'shared_limit') THEN  -- the queues that got no job keep their turns
-      last := array_position(names, delivered[cardinality(delivered)]);
-      n := CASE WHEN job.alone THEN taken ELSE n END;
-      EXIT WHEN last IS NULL;
-    END IF;
-    IF uses_recent OR turn.goal IS NOT NULL THEN
-      FOR i IN 1..k LOOP
-        turn.recent := CASE WHEN i <= last THEN array_remove(turn.recent, names[i]) ELSE turn.recent END;
-        IF names[i] = ANY (delivered) AND names[i] <> ALL (turn.recent) THEN
-          turn.recent := turn.recent || names[i];
-        END IF;
-      END LOOP;
-      must_save := true;
-    END IF;
-    IF NOT uses_recent THEN
-      turn := alkstore._move_turn(turn, names[last]);
-    ELSIF ahead > 0 THEN
-      turn := alkstore._move_turn(turn, CASE
-        WHEN last < ahead AND (job.alone OR reason IN ('capacity', 'alone', 'shared_limit')) THEN names[last] ELSE ring.last END);
-      ahead := 0;
-    END IF;
-    EXIT WHEN taken = n OR reason IN ('capacity', 'alone', 'shared_limit');
 
-    visits := visits + k;
-    IF visits >= 500 THEN  -- each queue can take an advisory lock, and more could fill the server's lock table
-      reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
-      must_save := true;
+    -- 4. Move on, and make another pass if a queue had less than its share.
+    IF alkstore._ends_call(job.alone, reason) THEN  -- the queues after the last job keep their turns
+      deal.last := array_position(deal.names, delivered[cardinality(delivered)]);
+      rotation := alkstore._end_turns(rotation, deal.last, delivered, is_cut_short => true);
       EXIT;
     END IF;
-    FOR i IN 1..k LOOP
-      IF cardinality(array_positions(delivered, names[i])) < shares[i] THEN
-        spent := spent || names[i];
-        -- An empty claim costs more than passing a queue, and passing a queue that had a job is free.
-        budget := budget + CASE WHEN names[i] = ANY (delivered) THEN 1 ELSE -2 END;
-        names[i] := NULL;
-      END IF;
-    END LOOP;
-    names := array_remove(names[last + 1:] || names[1:last], NULL);
+    rotation := alkstore._end_turns(rotation, deal.last, delivered, is_cut_short => false);
+    EXIT WHEN taken = n;
+    turns := turns + cardinality(deal.names);
+    IF turns >= alkstore._max_turns() THEN
+      reason := CASE WHEN taken > 0 THEN 'more' ELSE 'locked' END;
+      rotation.must_save := true;
+      EXIT;
+    END IF;
+    rotation := alkstore._drop_spent(rotation, deal.last, delivered, deal.shares);
   END LOOP;
 
-  IF taken < n THEN
-    IF coalesce(reason, 'limit') IN ('limit', 'locked') AND (turn.scanned IS NOT NULL OR uses_recent AND turn.goal IS NOT NULL) THEN
-      reason := 'more';
-    END IF;
+  -- 5. Explain a short result, and save the position and the receipt.
+  IF taken < n AND job.alone IS NOT TRUE THEN
+    reason := alkstore._why_short(rotation, reason);
     IF reason IS NOT NULL THEN
       RETURN QUERY SELECT * FROM alkstore._stop_row(base, reason);
     END IF;
   END IF;
-  IF taken > 0 OR must_save THEN
-    IF cardinality(turn.recent) > 64 THEN
-      turn.recent := '{}';
-      turn.goal := NULL;
-      turn.searched_at := NULL;
-    END IF;
-    UPDATE alkstore._turn t SET
-      revision = t.revision + 1, served = turn.served, goal = turn.goal, searched_at = turn.searched_at, recent = turn.recent,
-      scanned = turn.scanned, scanned_at = turn.scanned_at
-    WHERE t.queue = base AND t.lane = own_lane AND t.revision = turn.revision;
-    IF NOT FOUND THEN
-      INSERT INTO alkstore._turn SELECT turn.* ON CONFLICT DO NOTHING;
-    END IF;
+  IF taken > 0 OR rotation.must_save THEN
+    PERFORM alkstore._save_rotation(rotation);
   END IF;
-  IF instance IS NOT NULL AND taken > 0 THEN
-    instance := alkstore._write_receipt(
-      base, instance, request, receipt.replaced, ids, attempts, date_part('epoch', last_deadline - moment)::bigint, moment);
+  IF taken > 0 AND instance IS NOT NULL THEN
+    PERFORM alkstore._write_receipt(
+      base, instance, request, receipt.replaced, ids, attempts, date_part('epoch', last_deadline - moment)::bigint,
+      moment);
   END IF;
 END $$;
 
@@ -1958,6 +1918,18 @@ END $$;
 CREATE FUNCTION alkstore._cut(error text) RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $$ SELECT left(error, 65536) $$;
+
+CREATE FUNCTION alkstore._deal_shares(INOUT names text[], jobs bigint, turns bigint, OUT shares bigint[], OUT last integer) RETURNS record
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+DECLARE
+  queues int := least(cardinality(names), turns)::int;
+  larger int := (jobs % queues)::int;  -- this many queues get one more job
+BEGIN
+  names := names[1:queues];
+  shares := array_fill(jobs / queues + 1, ARRAY[larger]) || array_fill(jobs / queues, ARRAY[queues - larger]);
+  last := CASE WHEN queues = turns OR larger = 0 THEN queues ELSE larger END;
+END $$;
 
 CREATE FUNCTION alkstore._decline(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) RETURNS text
     LANGUAGE plpgsql
@@ -2104,6 +2076,24 @@ FROM (
 ) s (name, drawn, highest)
 WHERE s.drawn < s.highest
 $_$;
+
+CREATE FUNCTION alkstore._drop_spent(INOUT r alkstore._rotation, last integer, delivered text[], shares bigint[]) RETURNS alkstore._rotation
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+DECLARE
+  names text[] := r.names;  -- a variable is changed in place, but a field would be copied each time
+  spent text[] := r.spent;
+BEGIN
+  FOR i IN 1..cardinality(shares) LOOP
+    CONTINUE WHEN cardinality(array_positions(delivered, names[i])) >= shares[i];
+    spent := spent || names[i];
+    -- An empty claim costs more than passing a queue, and passing a queue that had a job is free.
+    r.budget := r.budget + CASE WHEN names[i] = ANY (delivered) THEN 1 ELSE -2 END;
+    names[i] := NULL;
+  END LOOP;
+  r.spent := spent;
+  r.names := array_remove(names[last + 1:] || names[1:last], NULL);
+END $$;
 
 CREATE FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) RETURNS record
     LANGUAGE plpgsql
@@ -2349,6 +2339,44 @@ BEGIN
     PERFORM alkstore._forget_children(parents);
   END IF;
 END $$;
+
+CREATE FUNCTION alkstore._end_turns(INOUT r alkstore._rotation, last integer, delivered text[], is_cut_short boolean) RETURNS alkstore._rotation
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+DECLARE
+  reached text;
+BEGIN
+  IF last IS NULL THEN
+    RETURN;
+  END IF;
+  IF r.uses_recent OR r.goal IS NOT NULL THEN
+    -- A queue that has had its turn leaves the list, and one that has delivered a job joins it at the end.
+    FOR i IN 1..cardinality(r.names) LOOP
+      IF i <= last THEN
+        r.recent := array_remove(r.recent, r.names[i]);
+      END IF;
+      IF r.names[i] = ANY (delivered) AND r.names[i] <> ALL (r.recent) THEN
+        r.recent := r.recent || r.names[i];
+      END IF;
+    END LOOP;
+    r.must_save := true;
+  END IF;
+
+  IF NOT r.uses_recent THEN
+    reached := r.names[last];
+  ELSIF r.gave_up_at IS NOT NULL THEN
+    reached := CASE WHEN is_cut_short AND last < r.ahead THEN r.names[last] ELSE r.gave_up_at END;
+    r.gave_up_at := NULL;
+  ELSE
+    RETURN;
+  END IF;
+  r.goal := alkstore._goal_after(r.goal, r.served, reached);
+  r.served := reached;
+END $$;
+
+CREATE FUNCTION alkstore._ends_call(alone boolean, stopped_by text) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT alone OR stopped_by IN ('capacity', 'alone', 'shared_limit') $$;
 
 CREATE FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) RETURNS bigint
     LANGUAGE plpgsql
@@ -2770,6 +2798,36 @@ BEGIN
     SELECT l.job_id FROM alkstore._child l WHERE l.parent_id = ANY (parent_ids) ORDER BY l.parent_id FOR UPDATE SKIP LOCKED));
 END $$;
 
+CREATE FUNCTION alkstore._give_up_on_ring(INOUT r alkstore._rotation, open_queues text[], reached text, moment timestamp with time zone) RETURNS alkstore._rotation
+    LANGUAGE plpgsql IMMUTABLE
+    AS $$
+BEGIN
+  IF r.goal IS NULL THEN
+    r.goal := r.served;
+    r.searched_at := moment;
+  END IF;
+  IF open_queues = '{}' THEN
+    r.goal := alkstore._goal_after(r.goal, r.served, reached);
+    r.served := reached;
+  ELSE
+    -- The position must not pass an open queue before its turn, because the call may end first. _end_turns moves it.
+    r.gave_up_at := reached;
+    r.ahead := cardinality(open_queues);
+    r.recent := open_queues || ARRAY(SELECT u.name FROM unnest(r.recent) u (name) WHERE u.name <> ALL (open_queues));
+  END IF;
+  r.must_save := true;
+END $$;
+
+CREATE FUNCTION alkstore._goal_after(goal text, origin text, name text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$
+  SELECT CASE
+    WHEN name < origin AND (goal >= name AND goal < origin) THEN NULL
+    WHEN name >= origin AND (goal >= name OR goal < origin) THEN NULL
+    ELSE goal
+  END
+$$;
+
 CREATE FUNCTION alkstore._grant(role text, kind text) RETURNS void
     LANGUAGE plpgsql
     SET search_path TO 'pg_catalog', 'pg_temp'
@@ -2850,6 +2908,10 @@ BEGIN
   RETURN EXISTS (SELECT FROM alkstore._job j WHERE j.queue = _has_due_entry.queue AND NOT j.ready AND j.due_at <= moment);
 END $$;
 
+CREATE FUNCTION alkstore._has_limits() RETURNS boolean
+    LANGUAGE sql
+    AS $$ SELECT pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 $$;
+
 CREATE FUNCTION alkstore._has_live_child(parent bigint) RETURNS boolean
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2857,6 +2919,10 @@ BEGIN
   PERFORM FROM alkstore._child c WHERE c.parent_id = parent AND c.outcome = 'live' ORDER BY -c.job_id LIMIT 1;
   RETURN FOUND;
 END $$;
+
+CREATE FUNCTION alkstore._has_pauses() RETURNS boolean
+    LANGUAGE sql
+    AS $$ SELECT pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 $$;
 
 CREATE FUNCTION alkstore._has_settings() RETURNS boolean
     LANGUAGE sql
@@ -2911,7 +2977,7 @@ BEGIN
       parks := FOUND;
     END IF;
     IF parks THEN
-      -- With a due_at that has passed, _pick_merged would select the parent again if it was among the due jobs.
+      -- With a due_at that has passed, _pick_with_due would select the parent again if it was among the due jobs.
       UPDATE alkstore._job j SET ready = NULL, due_at = 'infinity' WHERE j.id = parent;
     ELSE
       -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
@@ -2947,6 +3013,10 @@ BEGIN
           END;
 END $_$;
 
+CREATE FUNCTION alkstore._is_long_scan(pages bigint, jobs integer, queues integer) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT pages > 25 * queues + 3 * jobs $$;
+
 CREATE FUNCTION alkstore._is_mostly_dead() RETURNS boolean
     LANGUAGE plpgsql STABLE
     AS $$
@@ -2967,6 +3037,13 @@ CREATE FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstor
     AS $$
   SELECT l.inherited IS NOT FALSE AND (l.concurrency, l.rate, l.per_s) IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s)
 $$;
+
+CREATE FUNCTION alkstore._is_paused(name text) RETURNS boolean
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  RETURN EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (name, alkstore._base_queue(name)));
+END $$;
 
 CREATE FUNCTION alkstore._is_unchecked(sequence regclass) RETURNS boolean
     LANGUAGE sql
@@ -3044,6 +3121,29 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._lease(picked bigint[], worker_id text, moment timestamp with time zone, limited text[], with_slots text[]) RETURNS SETOF alkstore.claim_result
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  epoch_s float8 := date_part('epoch', moment);  -- Citus rejects the sum of an interval and a column in an UPDATE
+BEGIN
+  RETURN QUERY
+  UPDATE alkstore._job j SET
+    worker_id = _lease.worker_id,
+    claimed_at = moment,
+    attempts = j.attempts + 1,
+    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
+    ready = false,
+    slot = CASE WHEN j.queue = ANY (with_slots) THEN true END,
+    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
+    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
+  WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment)
+  RETURNING
+    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
+    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
+    j.attempts - j.released, j.queue = ANY (limited), NULL::text;
+END $$;
+
 CREATE FUNCTION alkstore._leave(job_ids bigint[]) RETURNS void
     LANGUAGE plpgsql
     SET plan_cache_mode TO 'force_generic_plan'
@@ -3110,6 +3210,33 @@ CREATE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._queue_limit'::regclass::oid::bigint) $$;
 
+CREATE FUNCTION alkstore._line_up(INOUT r alkstore._rotation, turns bigint, moment timestamp with time zone) RETURNS alkstore._rotation
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  ring record;
+BEGIN
+  IF r.is_final THEN
+    RETURN;
+  END IF;
+  IF r.goal IS NOT NULL OR r.searched_at IS DISTINCT FROM moment THEN  -- no search has been completed in this second
+    ring := alkstore._next_turns(r.base, r.served, turns, r.spent, moment, r.budget);
+    r.budget := ring.budget;
+    IF r.budget > 0 THEN
+      r.names := ring.names;
+      r.is_final := ring.is_whole;
+      r.uses_recent := false;
+      r.is_held := r.is_held OR ring.is_held;
+      RETURN;
+    END IF;
+    r := alkstore._give_up_on_ring(r, ring.names, ring.last, moment);
+  END IF;
+  r.names := (alkstore._open_queues(r.base, r.spent, moment, r.recent)).names;
+  r.is_final := true;
+  r.uses_recent := true;
+  r.is_held := true;
+END $$;
+
 CREATE FUNCTION alkstore._lock_keyed(job_ids bigint[]) RETURNS bigint[]
     LANGUAGE plpgsql
     AS $$
@@ -3126,6 +3253,18 @@ BEGIN
       OFFSET 0) k
     WHERE (SELECT l.job_id FROM alkstore._keyed_job l WHERE l.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
       OR k.next_id IS NOT NULL AND (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL);
+END $$;
+
+CREATE FUNCTION alkstore._lock_limits(names text[]) RETURNS text[]
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  FOR i IN 1..cardinality(names) LOOP
+    IF NOT pg_try_advisory_xact_lock(alkstore._limit_key(names[i])) THEN
+      RETURN names[1:i - 1];
+    END IF;
+  END LOOP;
+  RETURN names;
 END $$;
 
 CREATE FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) RETURNS record
@@ -3147,8 +3286,8 @@ DECLARE
   blocked bigint[];
 BEGIN
   -- FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
-  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket is a binary
-  -- search, so it can miss IDs that are out of order. The second scan then finds them.
+  -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket
+  -- is a binary search, so it can miss IDs that are out of order. The second scan then finds them.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(2 * cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
@@ -3158,7 +3297,8 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND j.attempts = common_attempt AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
+        AND j.attempts = common_attempt
+        AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
       ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
@@ -3169,7 +3309,8 @@ BEGIN
     FROM (
       SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM alkstore._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
-        AND (j.attempts = common_attempt OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
+        AND (j.attempts = common_attempt
+          OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
       ORDER BY j.id
       FOR UPDATE SKIP LOCKED) l;
   END IF;
@@ -3186,7 +3327,8 @@ BEGIN
   IF keyed IS NULL THEN
     RETURN;
   END IF;
-  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row in _job too.
+  -- These are the rows that _leave (keys.sql) changes. Whoever has locked the next job's row in _keyed_job has its row
+  -- in _job too.
   SELECT coalesce(array_agg(k.job_id), '{}'), count(k.next_id) > 0 INTO free, has_successor
   FROM (
     SELECT o.job_id, (
@@ -3196,11 +3338,13 @@ BEGIN
       LIMIT 1) AS next_id
     FROM alkstore._keyed_job o WHERE o.job_id = ANY (keyed)
     FOR UPDATE SKIP LOCKED) k
-  WHERE k.next_id IS NULL OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
+  WHERE k.next_id IS NULL
+    OR (SELECT n.id FROM alkstore._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
   IF cardinality(free) < cardinality(keyed) THEN
     SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
     FROM unnest(locked, row_ids) l (id, row_id)
-    WHERE l.id NOT IN (SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
+    WHERE l.id NOT IN (
+      SELECT k.job_id FROM alkstore._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, '{}');
     related := nullif(ARRAY(SELECT unnest(related) INTERSECT SELECT unnest(locked)), '{}');
   END IF;
@@ -3222,6 +3366,20 @@ BEGIN
         ELSE (SELECT true FROM alkstore._job p WHERE p.id = l.parent_id FOR KEY SHARE SKIP LOCKED)
       END
       FROM (SELECT o.parent_id, o.watched FROM alkstore._child o WHERE o.job_id = c.job_id FOR UPDATE SKIP LOCKED) l) IS NULL);
+END $$;
+
+CREATE FUNCTION alkstore._look_again(INOUT r alkstore._rotation, turns bigint, moment timestamp with time zone) RETURNS alkstore._rotation
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  IF r.has_scanned OR r.uses_recent THEN
+    RETURN;
+  END IF;
+  r.has_scanned := true;
+  IF (alkstore._promote_tenants(r.base, NULL, alkstore._short_scan(), moment)).promoted > 0 THEN
+    r.is_final := false;
+    r := alkstore._line_up(r, turns, moment);
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._lose_result(child bigint, parent bigint, child_queue text) RETURNS void
@@ -3286,6 +3444,14 @@ CREATE FUNCTION alkstore._mark_key(stream text) RETURNS integer
 CREATE FUNCTION alkstore._mark_scope(queue text) RETURNS bigint
     LANGUAGE sql STABLE
     AS $$ SELECT hashtextextended(queue, 'alkstore._job'::regclass::oid::bigint) $$;
+
+CREATE FUNCTION alkstore._max_passed() RETURNS bigint
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT 200::bigint $$;
+
+CREATE FUNCTION alkstore._max_turns() RETURNS integer
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT 500 $$;
 
 CREATE FUNCTION alkstore._may_notify() RETURNS boolean
     LANGUAGE sql
@@ -3397,13 +3563,19 @@ CREATE FUNCTION alkstore._move_turn(INOUT turn alkstore._turn, name text) RETURN
     LANGUAGE plpgsql IMMUTABLE
     AS $$
 BEGIN
-  IF turn.goal IS NOT NULL THEN
-    IF (CASE WHEN name < turn.served THEN turn.goal >= name AND turn.goal < turn.served ELSE turn.goal >= name OR turn.goal < turn.served END) THEN
-      turn.goal := NULL;
-    END IF;
-  END IF;
+  turn.goal := alkstore._goal_after(turn.goal, turn.served, name);
   turn.served := name;
 END $$;
+
+CREATE FUNCTION alkstore._needs_choice(lapsed boolean, claim_expires_at timestamp with time zone, attempts bigint, released bigint, max_attempts bigint, unique_key text, serial_key text, gated boolean, prefetches boolean) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$
+  SELECT alkstore._runs_alone(lapsed, claim_expires_at, attempts, released, max_attempts)
+    OR unique_key IS NOT NULL
+    OR serial_key IS NOT NULL
+    OR gated  -- it has children
+    OR prefetches AND max_attempts = 1  -- a crash could use up its only attempt before it starts
+$$;
 
 CREATE FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) RETURNS boolean
     LANGUAGE plpgsql IMMUTABLE
@@ -3474,7 +3646,8 @@ BEGIN
       is_whole := false;
     END IF;
     EXIT WHEN cardinality(names) = n OR is_whole OR budget <= 0;
-    size := greatest(n - cardinality(names), least(3 * (200 - budget), budget));  -- larger pages while queues are being passed
+    -- Pages grow while queues are being passed.
+    size := greatest(n - cardinality(names), least(3 * (alkstore._max_passed() - budget), budget));
   END LOOP;
 END $$;
 
@@ -3538,7 +3711,7 @@ DECLARE
   slots bigint[];
   ids bigint[];
 BEGIN
-  IF pg_relation_size('alkstore._queue_limit'::regclass, 'main') > 0 THEN  -- pause.sql explains the size checks
+  IF alkstore._has_limits() THEN
     FOR l IN
       SELECT q.queue, q.concurrency, q.held, q.next_tick / q.rate > epoch_s AS is_at_rate FROM alkstore._queue_limit q
       WHERE q.queue = ANY (names) AND (q.next_tick / q.rate > epoch_s OR cardinality(q.held) >= q.concurrency)
@@ -3560,7 +3733,7 @@ BEGIN
     END IF;
     is_held := closed <> '{}';
   END IF;
-  IF pg_relation_size('alkstore._paused_queue'::regclass, 'main') > 0 THEN
+  IF alkstore._has_pauses() THEN
     closed := closed || ARRAY(SELECT p.queue FROM alkstore._paused_queue p WHERE p.queue = ANY (names));
   END IF;
   IF closed <> '{}' OR names && spent THEN
@@ -3637,97 +3810,98 @@ CREATE FUNCTION alkstore._parent_queue_form() RETURNS text
     LANGUAGE sql IMMUTABLE
     AS $_$ SELECT replace(', "parent_queue": ("(?:[^"~~]|~~.)*")[}]$', '~', chr(92)) $_$;
 
+CREATE FUNCTION alkstore._pass_quota(base text, missing bigint, capacity bigint, is_shared boolean, OUT jobs bigint, OUT turns bigint, OUT reason text, OUT shared_row tid, OUT shared_held bigint[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  large_prefetch CONSTANT int := 32;
+  turn_size bigint := 1::bigint;
+  shared record;
+  free record;
+BEGIN
+  jobs := missing;
+  IF is_shared THEN
+    SELECT l AS whole, l.ctid AS place, l.rate IS NOT NULL AS has_rate INTO shared
+    FROM alkstore._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+    free := alkstore._allowance(shared.whole, CASE WHEN shared.has_rate THEN capacity END, alkstore._now());
+    shared_row := shared.place;
+    shared_held := free.held;
+    jobs := least(jobs, free.jobs);
+    IF jobs <= 0 THEN
+      reason := CASE WHEN capacity <= 0 AND shared.has_rate THEN 'capacity' ELSE 'shared_limit' END;
+    END IF;
+  ELSIF missing - capacity >= large_prefetch THEN
+    -- Such jobs are short, and cost less in longer turns. Under a shared limit, one long turn could use it all.
+    turn_size := (missing - capacity) / 4;
+  END IF;
+  jobs := least(jobs, alkstore._max_turns() * turn_size);
+  turns := (jobs - 1) / turn_size + 1;
+END $$;
+
 CREATE FUNCTION alkstore._pick(j alkstore._job) RETURNS bigint
     LANGUAGE sql IMMUTABLE
     AS $$
   SELECT CASE WHEN alkstore._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
 $$;
 
-CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) RETURNS bigint[]
-    LANGUAGE sql IMMUTABLE
-    AS $$ SELECT NULL::bigint[] $$;
-
-CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint) RETURNS record
+CREATE FUNCTION alkstore._pick_after_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked alkstore._picked) RETURNS alkstore._picked
     LANGUAGE plpgsql
     AS $$
 DECLARE
   marks text := current_setting('alkstore._claim_mark');
   mark bigint[] := alkstore._find_mark(marks, queue);
+  needs_choice boolean;
+  jobs int;
 BEGIN
-  row_ids := NULL;
   IF NOT starts_with(marks, '{' || date_part('epoch', moment)::bigint::text || ',') THEN
     PERFORM set_config('alkstore._claim_mark', '', false);
     RETURN;
   ELSIF mark IS NULL THEN
     RETURN;
   END IF;
-  SELECT array_agg(l.id), array_agg(l.attempts + 1), max(l.visibility_timeout_s)
-  INTO picked, new_attempts, longest_s
+  SELECT array_agg(l.id), array_agg(l.attempt), max(l.visibility_timeout_s), bool_or(l.needs_choice)
+  INTO picked.ids, picked.attempts, picked.longest_s, needs_choice
   FROM (
-    SELECT j.attempts, j.visibility_timeout_s, CASE
-      WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-        OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-      ELSE j.id
-    END AS id
+    SELECT j.id, j.attempts + 1 AS attempt, j.visibility_timeout_s, alkstore._needs_choice(
+      j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+      wanted > capacity) AS needs_choice
     FROM alkstore._job j
-    WHERE j.queue = _pick_from_mark.queue AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+    WHERE j.queue = _pick_after_mark.queue AND j.ready
+      AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
       AND (-j.priority, j.run_at, j.id) > (mark[3], to_timestamp(mark[4]), mark[5])
     ORDER BY -j.priority, j.run_at, j.id
     LIMIT wanted
     FOR NO KEY UPDATE SKIP LOCKED) l;
-  IF 0 > ANY (picked) THEN
-    new_attempts := NULL;
-    picked := nullif(alkstore._pick_slowly(queue, moment, wanted, picked, mark, pages, NULL, capacity, idle), '{}');
+  IF needs_choice THEN
+    picked := alkstore._pick_in_rounds(queue, moment, wanted, picked.ids, mark, pages, NULL, capacity, idle);
   END IF;
-  -- Moving the mark costs about as much as reading a few pages, so it moves only after 8 pages more than the 2 for each job.
-  IF picked[cardinality(picked)] > 0 AND alkstore._pages_read() - pages > 8 + 2 * cardinality(picked) THEN
-    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+  -- Moving the mark costs about as much as reading a few pages, so it waits for 8 pages more than the 2 for each job.
+  jobs := cardinality(picked.ids);
+  IF jobs > 0 AND picked.refused IS NULL AND alkstore._pages_read() - pages > 8 + 2 * jobs THEN
+    PERFORM alkstore._set_mark(queue, moment, picked.ids[jobs]);
+  END IF;
+  IF needs_choice THEN
+    picked := alkstore._with_attempts(picked);
   END IF;
 END $$;
 
-CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) RETURNS bigint[]
-    LANGUAGE plpgsql
-    AS $$
-BEGIN
-  -- The two sorted branches are merged lazily, so the scan and the locking stop as soon as enough jobs are found.
-  RETURN ARRAY(
-    SELECT l.id
-    FROM (
-      (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
-       WHERE j.queue = _pick_merged.queue AND j.ready
-         -- Without a mark, the scan starts at the beginning: -2147483648 is less than any negated priority.
-         AND (-j.priority, j.run_at, j.id) > (
-           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
-       ORDER BY -j.priority, j.run_at, j.id
-       LIMIT max_rows)
-      UNION ALL
-      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
-      (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
-       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
-       ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
-      ORDER BY rank, run_at, id) m
-    CROSS JOIN LATERAL (
-      SELECT CASE
-        WHEN (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1
-          OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL OR j.gated OR wanted > capacity AND j.max_attempts = 1 THEN -j.id
-        ELSE j.id
-      END AS id
-      FROM alkstore._job j
-      WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
-      FOR UPDATE SKIP LOCKED) l
-    WHERE (m.expires_at IS NULL OR m.expires_at >= moment)
-      AND (passed IS NULL OR m.serial_key IS NULL OR m.serial_key NOT IN (SELECT unnest(passed)))
-    LIMIT wanted);
-END $$;
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) RETURNS bigint[]
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT NULL::bigint[] $$;
 
-CREATE FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS bigint[]
+CREATE FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint) RETURNS record
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT NULL::bigint[], NULL::tid[], NULL::bigint[], NULL::bigint $$;
+
+CREATE FUNCTION alkstore._pick_in_rounds(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) RETURNS alkstore._picked
     LANGUAGE plpgsql
     AS $$
 DECLARE
+  needs_choice boolean := picked IS NOT NULL;
   due bigint[];
   passed text[];  -- serial keys that have no job to start
   budget bigint := 10000::bigint;  -- how many more jobs this claim may block behind their serial_key
+  merged record;
   chosen record;
   refused bigint;
   left_over int;  -- how many picked jobs are not claimed because one did not fit
@@ -3740,13 +3914,16 @@ BEGIN
     left_over := 0;
     IF picked IS NULL THEN
       IF mark IS NULL AND due IS NULL THEN
-        -- Up to 100 due jobs stay in the due index. Adding `written` to the starting count excludes those pages from the scan.
-        SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, 100) p;
+        -- A few due jobs stay in the due index. Adding `written` to the starting count excludes those pages.
+        SELECT p.due, pages + p.written INTO due, pages FROM alkstore._promote(queue, moment, few => 100) p;
       END IF;
-      picked := alkstore._pick_merged(queue, moment, wanted, mark, due, passed, CASE WHEN is_last_round THEN 100000 END, capacity);
-      pages_per_row := 2;  -- _pick_merged fetches each row a second time to lock it
+      merged := alkstore._pick_with_due(
+        queue, moment, wanted, mark, due, passed, capacity, max_rows => CASE WHEN is_last_round THEN 100000 END);
+      picked := merged.ids;
+      needs_choice := merged.needs_choice;
+      pages_per_row := 2;  -- _pick_with_due fetches each row a second time to lock it
     END IF;
-    IF 0 > ANY (picked) THEN
+    IF needs_choice THEN
       -- The pages that _choose reads are not part of the scan either.
       pages := pages - alkstore._pages_read();
       chosen := alkstore._choose(queue, moment, wanted, capacity, idle, picked, budget);
@@ -3764,12 +3941,147 @@ BEGIN
 
   pages := alkstore._pages_read() - pages;
   IF is_last_round AND coalesce(picked, '{}') = '{}' AND refused IS NULL THEN
-    queue := alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
-  ELSIF mark IS NULL AND pages > 25 + 3 * (cardinality(due || picked) + left_over) AND (refused IS NULL OR picked <> '{}') THEN
-    -- A long scan. If its first job did not fit, _shorten_walk would assume that the scan had read the whole index.
-    PERFORM alkstore._shorten_walk(queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
+    PERFORM alkstore._wake(queue);  -- jobs may be ready beyond the entries that were read, so keep workers awake
+  ELSIF mark IS NULL AND alkstore._is_long_scan(pages, cardinality(due || picked) + left_over, 1)
+    AND (refused IS NULL OR picked <> '{}')  -- otherwise _shorten_walk would assume that the whole index was read
+  THEN
+    PERFORM alkstore._shorten_walk(
+      queue, moment, picked, due, pages, pages_per_row * (alkstore._rows_read() - rows_read));
   END IF;
-  RETURN CASE WHEN refused IS NULL THEN coalesce(picked, '{}') ELSE picked || -refused END;
+  RETURN ROW(coalesce(picked, '{}'), NULL, NULL, refused)::alkstore._picked;
+END $$;
+
+CREATE FUNCTION alkstore._pick_jobs(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, OUT picked alkstore._picked) RETURNS alkstore._picked
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  -- The starting values of the counters that measure the length of the scan (walk.sql).
+  pages bigint := alkstore._pages_read();
+  rows_read bigint := alkstore._rows_read();
+  needs_choice boolean;
+BEGIN
+  IF current_setting('alkstore._claim_mark', true) <> '' THEN
+    picked := alkstore._pick_after_mark(queue, moment, wanted, pages, capacity, idle);
+    IF picked.ids <> '{}' OR picked.refused IS NOT NULL THEN
+      RETURN;  -- otherwise, only a scan from the beginning can show that the queue is empty
+    END IF;
+  END IF;
+
+  -- The fast path. It returns no row if jobs outside the ready index are due; OFFSET 0 makes it check that before it
+  -- locks. The IDs are collected in an array, because a semi-join could run the locking subquery again and claim too
+  -- many jobs. FOR NO KEY UPDATE does not skip a job that is only locked by a foreign key check.
+  SELECT p.* INTO picked.ids, picked.attempts, picked.longest_s, needs_choice
+  FROM (
+    SELECT coalesce(array_agg(l.id), '{}'), array_agg(l.attempt), max(l.visibility_timeout_s), bool_or(l.needs_choice)
+    FROM (
+      SELECT j.id, j.attempts + 1 AS attempt, j.visibility_timeout_s, alkstore._needs_choice(
+        j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+        wanted > capacity) AS needs_choice
+      FROM alkstore._job j
+      WHERE j.queue = _pick_jobs.queue AND j.ready
+        AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+      ORDER BY -j.priority, j.run_at, j.id
+      LIMIT wanted
+      FOR NO KEY UPDATE SKIP LOCKED) l
+    OFFSET 0) p
+  WHERE NOT EXISTS (
+    SELECT FROM alkstore._job j WHERE j.queue = _pick_jobs.queue AND NOT j.ready AND j.due_at <= moment);
+
+  IF NOT FOUND OR needs_choice THEN
+    picked := alkstore._pick_in_rounds(queue, moment, wanted, picked.ids, NULL, pages, rows_read, capacity, idle);
+    picked := alkstore._with_attempts(picked);
+  ELSIF alkstore._is_long_scan(alkstore._pages_read() - pages, cardinality(picked.ids), 1) THEN
+    PERFORM alkstore._shorten_walk(
+      queue, moment, picked.ids, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) RETURNS bigint[]
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT '{}'::bigint[] $$;
+
+CREATE FUNCTION alkstore._pick_shares(names text[], allowed bigint[], moment timestamp with time zone, prefetches boolean, OUT ids bigint[], OUT counts integer[]) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  pages bigint := alkstore._pages_read();
+  share record;
+BEGIN
+  ids := '{}';
+  counts := '{}';
+  FOR share IN
+    SELECT p.* FROM (SELECT unnest(names[1:cardinality(allowed)]), unnest(allowed)) u (name, n),
+    LATERAL (
+      SELECT array_agg(l.id) AS ids, bool_or(l.has_lapsed OR l.needs_choice) AS needs_claim
+      FROM (
+        SELECT j.id, j.claim_expires_at IS NOT NULL AS has_lapsed, alkstore._needs_choice(
+          j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+          prefetches) AS needs_choice
+        FROM alkstore._job j
+        WHERE j.queue = u.name AND j.ready AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        ORDER BY -j.priority, j.run_at, j.id
+        LIMIT CASE WHEN EXISTS (  -- lock nothing if jobs outside the ready index are due
+          SELECT 1 FROM alkstore._job d WHERE d.queue = u.name AND NOT d.ready AND d.due_at <= moment OFFSET 0)
+          THEN 0 ELSE u.n END
+        FOR NO KEY UPDATE SKIP LOCKED) l) p
+  LOOP
+    EXIT WHEN share.ids IS NULL OR share.needs_claim;
+    ids := ids || share.ids;
+    counts := counts || cardinality(share.ids);
+  END LOOP;
+
+  pages := alkstore._pages_read() - pages;
+  IF alkstore._is_long_scan(pages, cardinality(ids), cardinality(allowed)) THEN
+    FOR share IN
+      SELECT j.queue, array_agg(j.id ORDER BY -j.priority, j.run_at, j.id) AS ids
+      FROM alkstore._job j WHERE j.id = ANY (_pick_shares.ids) GROUP BY j.queue
+    LOOP
+      PERFORM alkstore._shorten_walk(share.queue, moment, share.ids, '{}', pages, 0);
+    END LOOP;
+  END IF;
+END $$;
+
+CREATE FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint DEFAULT NULL::bigint, idle boolean DEFAULT true) RETURNS bigint[]
+    LANGUAGE sql
+    AS $$
+  SELECT array_remove(p.ids || -p.refused, NULL)
+  FROM alkstore._pick_in_rounds(
+    queue, moment, wanted, (SELECT array_agg(abs(id)) FROM unnest(picked) id), mark, pages, rows_read, capacity, idle) p
+$$;
+
+CREATE FUNCTION alkstore._pick_with_due(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], capacity bigint, max_rows bigint, OUT ids bigint[], OUT needs_choice boolean) RETURNS record
+    LANGUAGE plpgsql
+    AS $$
+BEGIN
+  -- The two sorted branches are merged lazily, so the scan and the locking stop as soon as enough jobs are found.
+  SELECT coalesce(array_agg(p.id), '{}'), bool_or(p.needs_choice) INTO ids, needs_choice
+  FROM (
+    SELECT l.id, l.needs_choice
+    FROM (
+      (SELECT j.id, -j.priority AS rank, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
+       WHERE j.queue = _pick_with_due.queue AND j.ready
+         -- Without a mark, the scan starts at the beginning: -2147483648 is less than any negated priority.
+         AND (-j.priority, j.run_at, j.id) > (
+           coalesce(mark[3], -2147483648), coalesce(to_timestamp(mark[4]), '-infinity'), coalesce(mark[5], 0))
+       ORDER BY -j.priority, j.run_at, j.id
+       LIMIT max_rows)
+      UNION ALL
+      -- coalesce makes this branch use the primary key. With NOT ready, the planner could scan all of _job_due instead.
+      (SELECT j.id, -j.priority, j.run_at, j.serial_key, j.expires_at FROM alkstore._job j
+       WHERE j.id = ANY (due) AND NOT coalesce(j.ready, true)
+       ORDER BY -j.priority, j.run_at, j.id OFFSET 0)
+      ORDER BY rank, run_at, id) m
+    CROSS JOIN LATERAL (
+      SELECT j.id, alkstore._needs_choice(
+        j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts, j.unique_key, j.serial_key, j.gated,
+        wanted > capacity) AS needs_choice
+      FROM alkstore._job j
+      WHERE j.id = m.id AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
+        AND (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts)
+      FOR UPDATE SKIP LOCKED) l
+    WHERE (m.expires_at IS NULL OR m.expires_at >= moment)
+      AND (passed IS NULL OR m.serial_key IS NULL OR m.serial_key NOT IN (SELECT unnest(passed)))
+    LIMIT wanted) p;
 END $$;
 
 CREATE FUNCTION alkstore._pin_shard(value text) RETURNS text
@@ -4213,6 +4525,20 @@ BEGIN
   WHERE s.state IS NULL AND s.queue = excluded.queue;
 END $$;
 
+CREATE FUNCTION alkstore._record_lapses(queue text, moment timestamp with time zone, picked bigint[]) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  keep_s bigint := alkstore._history_s(queue);
+  unexpired bigint[];
+BEGIN
+  IF keep_s IS NOT NULL THEN
+    unexpired := ARRAY(
+      SELECT j.id FROM alkstore._job j WHERE j.id = ANY (picked) AND (j.expires_at IS NULL OR j.expires_at >= moment));
+    PERFORM alkstore._record_attempts(unexpired, 'lapsed', NULL, moment, 'infinity', keep_s);
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -4439,12 +4765,13 @@ BEGIN
     SELECT i.position, i.job_id, i.error, i.delay_s, l.backoff_base_s, l.used
     FROM (
       SELECT DISTINCT ON (u.job_id) u.*
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       ORDER BY u.job_id, u.position) i,
     LATERAL (
       SELECT j.backoff_base_s, j.attempts - j.released AS used FROM alkstore._job j
-      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt AND j.claim_expires_at >= valid_at
-        AND j.attempts - j.released < j.max_attempts
+      WHERE j.id = i.job_id AND j.queue = _retry_unlocked.queue AND j.attempts = i.attempt
+        AND j.claim_expires_at >= valid_at AND j.attempts - j.released < j.max_attempts
       FOR NO KEY UPDATE SKIP LOCKED) l
     WHERE i.outcome = 'retry' AND coalesce(i.delay_s, 0) BETWEEN 0 AND 2147483647
     ORDER BY i.job_id) r;
@@ -4453,9 +4780,11 @@ BEGIN
     delays_s := locked.delays_s;
     FOR n IN 1..cardinality(locked.ids) LOOP
       errors[n] := alkstore._cut(errors[n]);
-      dues[n] := moment + make_interval(secs => coalesce(delays_s[n], alkstore._backoff_s((locked.bases)[n], (locked.used)[n])));
+      dues[n] := moment + make_interval(
+        secs => coalesce(delays_s[n], alkstore._backoff_s((locked.bases)[n], (locked.used)[n])));
     END LOOP;
-    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all jobs.
+    -- width_bucket finds the job's position in the sorted IDs. A join with the arrays could be planned as a scan of all
+    -- jobs.
     UPDATE alkstore._job j SET
       worker_id = NULL,
       claimed_at = NULL,
@@ -4587,6 +4916,10 @@ CREATE FUNCTION alkstore._rows_read() RETURNS bigint
     LANGUAGE sql
     AS $$ SELECT pg_stat_get_xact_tuples_fetched('alkstore._job_ready'::regclass) $$;
 
+CREATE FUNCTION alkstore._runs_alone(lapsed boolean, claim_expires_at timestamp with time zone, attempts bigint, released bigint, max_attempts bigint) RETURNS boolean
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT (lapsed OR claim_expires_at IS NOT NULL) AND max_attempts - attempts + released = 1 $$;
+
 CREATE FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) RETURNS record
     LANGUAGE plpgsql STABLE
     AS $$
@@ -4620,6 +4953,28 @@ BEGIN
   DELETE FROM alkstore._backlog_sample s WHERE s.ctid = ANY (ARRAY(
     SELECT o.ctid FROM alkstore._backlog_sample o WHERE o.queue = base AND o.sampled_at < moment - interval '192 hours'
     ORDER BY o.sampled_at LIMIT 10 FOR UPDATE SKIP LOCKED));
+END $$;
+
+CREATE FUNCTION alkstore._save_rotation(r alkstore._rotation) RETURNS void
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  max_recent CONSTANT int := 64;  -- if a search finds more queues, the ring is not sparse
+BEGIN
+  IF cardinality(r.recent) > max_recent THEN
+    r.recent := '{}';
+    r.goal := NULL;
+    r.searched_at := NULL;
+  END IF;
+  UPDATE alkstore._turn t SET
+    revision = t.revision + 1, served = r.served, goal = r.goal, searched_at = r.searched_at, recent = r.recent,
+    scanned = r.scanned, scanned_at = r.scanned_at
+  WHERE t.queue = r.base AND t.lane = r.lane AND t.revision = r.revision;
+  IF NOT FOUND THEN
+    INSERT INTO alkstore._turn
+    VALUES (r.base, r.lane, r.revision, r.served, r.goal, r.searched_at, r.recent, r.scanned, r.scanned_at)
+    ON CONFLICT DO NOTHING;
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) RETURNS alkstore._schedule
@@ -4777,6 +5132,52 @@ BEGIN
   END, false);
 END $$;
 
+CREATE FUNCTION alkstore._settle_one(queue text, job_id bigint, attempt bigint, outcome text, error text, delay_s bigint, moment timestamp with time zone) RETURNS text
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
+  valid_at timestamptz := CASE WHEN outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
+  job record;
+  is_accepted boolean;
+BEGIN
+  IF outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
+    RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
+      USING ERRCODE = 'AK003', HINT = format('The value is %L.', outcome);
+  ELSIF error IS NOT NULL AND outcome NOT IN ('retry', 'fail', 'decline') THEN
+    RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
+      USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', outcome);
+  ELSIF alkstore._check_option('delay_s', delay_s, 0) IS NOT NULL AND outcome NOT IN ('retry', 'release', 'decline')
+  THEN
+    RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
+      USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', outcome);
+  END IF;
+
+  SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
+  WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at
+  FOR NO KEY UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    PERFORM FROM alkstore._job j
+    WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at;
+    RETURN CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
+  ELSIF outcome = 'decline' THEN
+    RETURN alkstore._decline(queue, job_id, attempt, error, delay_s);
+  ELSIF outcome IN ('ack', 'fail') OR outcome = 'retry' AND job.used >= job.max_attempts THEN  -- the job ends
+    IF (alkstore._lock_to_end(queue, ARRAY[job_id], ARRAY[attempt], moment, outcome <> 'ack')).locked IS NULL THEN
+      RETURN 'locked';
+    END IF;
+  END IF;
+
+  is_accepted := CASE outcome
+    WHEN 'ack' THEN alkstore.ack(queue, job_id, attempt)
+    WHEN 'retry' THEN alkstore._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s)
+    WHEN 'fail' THEN alkstore.fail(queue, job_id, attempt, error)
+    WHEN 'release' THEN alkstore._release(queue, job_id, attempt, delay_s, valid_at)
+    ELSE alkstore.heartbeat(queue, job_id, attempt)
+  END;
+  RETURN CASE WHEN NOT is_accepted THEN 'rejected' ELSE 'accepted' END;
+END $$;
+
 CREATE FUNCTION alkstore._settled_offset(stream text, after bigint) RETURNS bigint
     LANGUAGE plpgsql
     AS $$
@@ -4823,6 +5224,10 @@ CREATE FUNCTION alkstore._shared_name(queue text) RETURNS text
     THEN '__alkstore_shared_' || split_part(queue, '/tenant=', 1) END
 $$;
 
+CREATE FUNCTION alkstore._short_scan() RETURNS integer
+    LANGUAGE sql IMMUTABLE
+    AS $$ SELECT 50 $$;
+
 CREATE FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) RETURNS void
     LANGUAGE plpgsql
     AS $$
@@ -4844,9 +5249,43 @@ BEGIN
   END IF;
 END $$;
 
+CREATE FUNCTION alkstore._start_rotation(base text, moment timestamp with time zone, OUT r alkstore._rotation) RETURNS alkstore._rotation
+    LANGUAGE plpgsql
+    AS $$
+DECLARE
+  scan record;
+BEGIN
+  r.base := base;
+  r.lane := 0;
+  WHILE NOT pg_try_advisory_xact_lock(alkstore._lane_key(base, r.lane)) LOOP
+    r.lane := r.lane + 1;
+  END LOOP;
+  SELECT t.revision, t.served, t.goal, t.searched_at, t.recent, t.scanned, t.scanned_at
+  INTO r.revision, r.served, r.goal, r.searched_at, r.recent, r.scanned, r.scanned_at
+  FROM alkstore._turn t WHERE t.queue = base AND t.lane = r.lane
+  ORDER BY t.revision DESC LIMIT 1;
+  IF NOT FOUND THEN
+    r.revision := 0::bigint;
+    r.served := base;
+    r.recent := '{}';
+  END IF;
+  r.spent := ARRAY[base || '/tenant=__alkstore_notices'];
+  r.budget := alkstore._max_passed();
+
+  r.has_scanned := r.scanned IS NOT NULL OR r.scanned_at IS DISTINCT FROM moment;
+  IF r.has_scanned THEN
+    scan := alkstore._promote_tenants(base, r.scanned, size => 1000, moment => moment);
+    r.must_save := scan.seen > alkstore._short_scan() OR coalesce(r.scanned, scan.rest) IS NOT NULL;
+    r.scanned := scan.rest;
+    r.scanned_at := moment;
+  END IF;
+END $$;
+
 CREATE FUNCTION alkstore._stop_row(queue text, reason text) RETURNS alkstore.claim_result
     LANGUAGE sql STABLE
-    AS $$ SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason)) $$;
+    AS $$
+  SELECT json_populate_record(NULL::alkstore.claim_result, json_build_object('queue', queue, 'stopped_by', reason))
+$$;
 
 CREATE FUNCTION alkstore._store_keys(name text, keys json) RETURNS void
     LANGUAGE plpgsql
@@ -5335,6 +5774,39 @@ BEGIN
     END IF;
   END IF;
   RETURN queue;
+END $$;
+
+CREATE FUNCTION alkstore._why_refused(job_id bigint) RETURNS text
+    LANGUAGE plpgsql STABLE
+    AS $$
+DECLARE
+  is_alone boolean;
+BEGIN
+  SELECT alkstore._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) INTO is_alone
+  FROM alkstore._job j WHERE j.id = job_id;
+  RETURN CASE WHEN is_alone THEN 'alone' ELSE 'capacity' END;
+END $$;
+
+CREATE FUNCTION alkstore._why_short(r alkstore._rotation, reason text) RETURNS text
+    LANGUAGE sql IMMUTABLE
+    AS $$
+  SELECT CASE
+    WHEN reason <> 'locked' THEN reason
+    WHEN r.scanned IS NOT NULL OR r.uses_recent AND r.goal IS NOT NULL THEN 'more'  -- an unfinished scan or search
+    WHEN reason = 'locked' THEN reason
+    WHEN r.is_held THEN 'limit'
+  END
+$$;
+
+CREATE FUNCTION alkstore._with_attempts(INOUT picked alkstore._picked) RETURNS alkstore._picked
+    LANGUAGE plpgsql STABLE
+    AS $$
+BEGIN
+  IF picked.ids <> '{}' THEN
+    SELECT array_agg(j.id), array_agg(j.attempts + 1), max(j.visibility_timeout_s)
+    INTO picked.ids, picked.attempts, picked.longest_s
+    FROM alkstore._job j WHERE j.id = ANY (picked.ids);
+  END IF;
 END $$;
 
 CREATE FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) RETURNS alkstore._task_activity
@@ -6433,8 +6905,8 @@ BEGIN
   queue := alkstore._check_public_name('queue', queue);
   RETURN QUERY
   SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
-    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
   FROM alkstore._claim(claim.queue, claim.worker_id, claim.n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
@@ -6465,38 +6937,27 @@ CREATE FUNCTION alkstore.claim_job(queue text, job_id bigint, worker_id text) RE
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  wanted bigint := 1::bigint;
   picked bigint[];
   seen_attempts bigint;
-  limit_row tid;  -- this and the next three are as in _claim
-  held bigint[];
-  shared_row tid;
-  shared_held bigint[];
-  epoch_s float8;
+  admitted alkstore._admission;
   keep_s bigint;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
   worker_id := alkstore._check_name('worker_id', worker_id);
-  IF EXISTS (SELECT FROM alkstore._paused_queue p WHERE p.queue IN (claim_job.queue, alkstore._base_queue(claim_job.queue))) THEN
+  IF alkstore._is_paused(queue) THEN
     RETURN;
   END IF;
-  -- The row is not locked yet, because the lock of a limit comes first. OFFSET 0 leaves the primary key as the only usable index.
+  -- The row is not locked yet, because the lock of a limit comes first. OFFSET 0 leaves the primary key as the only
+  -- usable index.
   SELECT j.attempts INTO seen_attempts FROM (SELECT o.* FROM alkstore._job o WHERE o.id = job_id OFFSET 0) j
-  WHERE j.queue = claim_job.queue AND j.ready IS NOT NULL AND j.due_at <= moment AND (j.expires_at IS NULL OR j.expires_at >= moment)
-    AND j.attempts - j.released < j.max_attempts;
+  WHERE j.queue = claim_job.queue AND j.ready IS NOT NULL AND j.due_at <= moment
+    AND (j.expires_at IS NULL OR j.expires_at >= moment) AND j.attempts - j.released < j.max_attempts;
   IF NOT FOUND THEN
     RETURN;
   END IF;
 
-  limit_row := (SELECT l.ctid FROM alkstore._queue_limit l WHERE l.queue = claim_job.queue);
-  shared_row := (SELECT l.ctid FROM alkstore._queue_limit l WHERE l.queue = alkstore._shared_name(claim_job.queue));
-  IF shared_row IS NOT NULL THEN
-    SELECT a.wanted, a.limit_row, a.shared_row, a.held, a.shared_held INTO wanted, limit_row, shared_row, held, shared_held
-    FROM alkstore._admit_shared(queue, NULL, 1, limit_row, shared_row) a;
-  ELSIF limit_row IS NOT NULL OR strpos(queue, '/tenant=') > 0 THEN
-    SELECT a.wanted, a.limit_row, a.held INTO wanted, limit_row, held FROM alkstore._admit(queue, NULL, 1, limit_row) a;
-  END IF;
-  IF wanted <= 0 THEN
+  admitted := alkstore._admit_claim(queue, 1, NULL, moment);
+  IF admitted.wanted <= 0 THEN
     RETURN;
   END IF;
 
@@ -6515,32 +6976,19 @@ BEGIN
   END IF;
 
   moment := alkstore._now();  -- the lease starts after any wait for a table lock
-  epoch_s := date_part('epoch', moment);
-  IF limit_row IS NOT NULL AND limit_row IS DISTINCT FROM shared_row THEN
-    PERFORM alkstore._record_admitted(queue, moment, held, picked, limit_row);
-  END IF;
-  IF shared_row IS NOT NULL THEN
-    PERFORM alkstore._record_admitted(alkstore._shared_name(queue), moment, shared_held, picked, shared_row);
-  END IF;
+  PERFORM alkstore._charge_limits(queue, moment, admitted, picked);
   keep_s := alkstore._history_s(queue);
   IF keep_s IS NOT NULL THEN
     PERFORM alkstore._record_attempts(picked, 'lapsed', NULL, moment, 'infinity', keep_s);
   END IF;
   RETURN QUERY
-  UPDATE alkstore._job j SET
-    worker_id = claim_job.worker_id,
-    claimed_at = moment,
-    attempts = seen_attempts + 1,
-    claim_expires_at = to_timestamp(epoch_s + j.visibility_timeout_s),
-    ready = false,
-    slot = CASE WHEN held IS NOT NULL THEN true END,
-    due_at = to_timestamp(epoch_s + j.visibility_timeout_s + 1),
-    lapsed = j.lapsed OR j.claim_expires_at IS NOT NULL
-  WHERE j.id = job_id AND (j.expires_at IS NULL OR j.expires_at >= moment)
-  RETURNING
-    j.id, j.queue, j.payload, j.attempts, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at,
-    j.run_at, j.expires_at, j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts, j.serial_key,
-    j.attempts - j.released, limit_row IS NOT NULL;
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM alkstore._lease(
+    picked, claim_job.worker_id, moment,
+    limited => CASE WHEN admitted.limit_row IS NOT NULL THEN ARRAY[claim_job.queue] ELSE '{}' END,
+    with_slots => CASE WHEN admitted.held IS NOT NULL THEN ARRAY[claim_job.queue] ELSE '{}' END) c;
 END $$;
 
 COMMENT ON FUNCTION alkstore.claim_job(queue text, job_id bigint, worker_id text) IS 'Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order. The lease is the
@@ -6571,26 +7019,32 @@ BEGIN
   n := least(coalesce(n, 1), 2147483647);
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n);
   IF n > capacity THEN  -- as in claim_with_key_prefetch
-    PERFORM set_config('alkstore._prefetch_slots', 'on', true), set_config('alkstore._prefetch_keys', CASE WHEN prefetch_keys THEN 'on' ELSE '' END, true);
+    PERFORM set_config('alkstore._prefetch_slots', 'on', true),
+      set_config('alkstore._prefetch_keys', CASE WHEN prefetch_keys THEN 'on' ELSE '' END, true);
   END IF;
   IF n > 0 AND strpos(queue, '/tenant=') = 0 THEN
     -- The row comes first, because the jobs' indexes can have many dead entries.
     IF pg_relation_size('alkstore._turn'::regclass, 'main') > 0 THEN
-      SELECT true INTO has_tenants FROM alkstore._turn t WHERE t.queue = claim_next.queue ORDER BY t.lane DESC, t.revision DESC LIMIT 1;
+      SELECT true INTO has_tenants FROM alkstore._turn t WHERE t.queue = claim_next.queue
+      ORDER BY t.lane DESC, t.revision DESC LIMIT 1;
     END IF;
     IF has_tenants IS NULL THEN
       has_tenants := coalesce(
         (SELECT true FROM alkstore._job j
-         WHERE j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue DESC LIMIT 1),
+         WHERE j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>'
+         ORDER BY j.queue DESC LIMIT 1),
         (SELECT true FROM alkstore._job j
-         WHERE NOT j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>' ORDER BY j.queue LIMIT 1));
+         WHERE NOT j.ready AND j.queue >= claim_next.queue || '/tenant=' AND j.queue < claim_next.queue || '/tenant>'
+         ORDER BY j.queue LIMIT 1));
     END IF;
   END IF;
   IF has_tenants THEN
-    RETURN QUERY SELECT * FROM alkstore._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
+    RETURN QUERY
+    SELECT * FROM alkstore._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
   ELSE
     RETURN QUERY
-    SELECT * FROM alkstore._claim(claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+    SELECT * FROM alkstore._claim(
+      claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
     ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
   END IF;
   IF n > capacity THEN
@@ -9611,130 +10065,45 @@ CREATE FUNCTION alkstore.settle_batch(queue text, job_ids bigint[], attempts big
     AS $$
 DECLARE
   moment timestamptz := alkstore._now();
-  ack_ids bigint[] := job_ids;
-  ack_attempts bigint[] := attempts;
-  others bigint[] := '{}'::bigint[];  -- the positions of the outcomes that are sent one at a time
+  others bigint[];  -- the positions of the outcomes that are still to be sent, or NULL
   retried bigint[];
   results text[];
-  ending record;
-  first_id bigint;
-  last_id bigint;
   item record;
-  job record;
-  valid_at timestamptz;
-  keep_s bigint;
 BEGIN
   queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
-  ELSIF cardinality(job_ids) <> ANY (ARRAY[cardinality(attempts), cardinality(outcomes), cardinality(errors), cardinality(delays_s)]) THEN
+  ELSIF cardinality(job_ids) <> ANY (
+    ARRAY[cardinality(attempts), cardinality(outcomes), cardinality(errors), cardinality(delays_s)])
+  THEN
     RAISE EXCEPTION 'invalid_option: all arrays must have the same length'
       USING ERRCODE = 'AK003', HINT = format('The length of job_ids is %s.', cardinality(job_ids));
   END IF;
   results := array_fill('accepted'::text, ARRAY[cardinality(job_ids)]);
 
-  -- Acks are the common case, and are made together.
-  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
-    SELECT
-      array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
-      coalesce(array_agg(i.position) FILTER (WHERE NOT i.is_ack), '{}')
-    INTO ack_ids, ack_attempts, others
-    FROM (
-      SELECT u.*, coalesce(u.outcome, 'ack') = 'ack' AND u.error IS NULL AND u.delay_s IS NULL AS is_ack
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)) i;
-  END IF;
-  IF cardinality(ack_ids) > 0 THEN
-    ending := alkstore._lock_to_end(queue, ack_ids, ack_attempts, moment, false);
-    IF coalesce(cardinality(ending.locked), 0) < cardinality(ack_ids) THEN
-      -- The loop below finds out why an ack got no lock, and rejects one that is repeated.
-      others := others || ARRAY(
-        SELECT i.position FROM (
-          SELECT u.*, row_number() OVER (PARTITION BY u.job_id, u.attempt ORDER BY u.position) AS listing
-          FROM unnest(job_ids, attempts) WITH ORDINALITY u (job_id, attempt, position)) i
-        WHERE i.listing > 1
-          OR ((i.job_id, i.attempt) IN (SELECT j.id, j.attempts FROM alkstore._job j WHERE j.id = ANY (ending.locked))) IS NOT TRUE);
-    END IF;
-    IF alkstore._has_settings() THEN
-      keep_s := alkstore._history_s(queue);
-      IF keep_s IS NOT NULL THEN
-        PERFORM alkstore._record_attempts(ending.locked, 'done', NULL, moment, NULL, keep_s);
-      END IF;
-    END IF;
-    -- A range scan is faster, as in _lock_to_end. The locked IDs are distinct and sorted, so the first case has no gaps.
-    first_id := ending.locked[1];
-    last_id := ending.locked[cardinality(ending.locked)];
-    IF last_id - first_id < cardinality(ending.locked) THEN
-      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id;
-    ELSIF last_id - first_id < 2 * cardinality(ending.locked) THEN
-      DELETE FROM alkstore._job j WHERE j.id BETWEEN first_id AND last_id AND j.id = (ending.locked)[width_bucket(j.id, ending.locked)];
-    ELSE
-      DELETE FROM alkstore._job j WHERE j.id = ANY (ending.locked);
-    END IF;
-    IF ending.related IS NOT NULL THEN
-      PERFORM alkstore._end_tracked(ending.related, 'done');
-    END IF;
-    IF ending.has_successor THEN
-      PERFORM alkstore._leave(ending.keyed);
-    ELSIF ending.keyed IS NOT NULL THEN  -- _leave would only look for the successors again
-      DELETE FROM alkstore._keyed_job k WHERE k.job_id = ANY (ending.keyed);
-    END IF;
-    IF ending.keyed IS NOT NULL OR ending.has_slot AND ending.locked IS NOT NULL THEN
-      queue := CASE WHEN ending.has_slot THEN alkstore._wake_freed(queue) ELSE alkstore._wake(queue) END;
+  -- 1. Make the acks together.
+  others := alkstore._ack_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+
+  -- 2. Make the retries together. The loop below is faster for one or two.
+  IF cardinality(others) > 2 AND 'retry' = ANY (outcomes) THEN
+    retried := alkstore._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
+    IF cardinality(retried) = cardinality(others) THEN
+      others := NULL;
+    ELSIF retried IS NOT NULL THEN
+      others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
     END IF;
   END IF;
 
-  IF cardinality(others) > 2 THEN  -- the loop is faster for fewer
-    IF 'retry' = ANY (outcomes) THEN
-      retried := alkstore._retry_unlocked(queue, job_ids, attempts, outcomes, errors, delays_s, moment);
-      IF cardinality(retried) = cardinality(others) THEN
-        others := '{}';
-      ELSIF retried IS NOT NULL THEN
-        others := ARRAY(SELECT unnest(others) EXCEPT SELECT unnest(retried));
-      END IF;
-    END IF;
-  END IF;
-
+  -- 3. Send the rest one at a time.
   IF others <> '{}' THEN
     FOR item IN
-      SELECT u.job_id, u.attempt, coalesce(u.outcome, 'ack') AS outcome, u.error, u.delay_s, u.position
-      FROM unnest(job_ids, attempts, outcomes, errors, delays_s) WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
+      SELECT u.* FROM unnest(job_ids, attempts, outcomes, errors, delays_s)
+        WITH ORDINALITY u (job_id, attempt, outcome, error, delay_s, position)
       WHERE u.position IN (SELECT unnest(others))
     LOOP
-      IF item.outcome <> ALL ('{ack,retry,fail,release,decline,heartbeat}') THEN
-        RAISE EXCEPTION 'invalid_option: outcome must be ack, retry, fail, release, decline or heartbeat'
-          USING ERRCODE = 'AK003', HINT = format('The value is %L.', item.outcome);
-      ELSIF item.error IS NOT NULL AND item.outcome NOT IN ('retry', 'fail', 'decline') THEN
-        RAISE EXCEPTION 'invalid_option: an error applies only to retry, fail and decline'
-          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      ELSIF alkstore._check_option('delay_s', item.delay_s, 0) IS NOT NULL AND item.outcome NOT IN ('retry', 'release', 'decline') THEN
-        RAISE EXCEPTION 'invalid_option: a delay applies only to retry, release and decline'
-          USING ERRCODE = 'AK003', HINT = format('The outcome is %s.', item.outcome);
-      END IF;
-      -- A lapsed claim can still be released, so that a worker that could not start the job gives the attempt back.
-      valid_at := CASE WHEN item.outcome IN ('release', 'decline') THEN '-infinity' ELSE moment END;
-      SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM alkstore._job j
-      WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at
-      FOR NO KEY UPDATE SKIP LOCKED;
-      IF NOT FOUND THEN
-        PERFORM FROM alkstore._job j
-        WHERE j.id = item.job_id AND j.queue = settle_batch.queue AND j.attempts = item.attempt AND j.claim_expires_at >= valid_at;
-        results[item.position] := CASE WHEN FOUND THEN 'locked' ELSE 'rejected' END;
-      ELSIF item.outcome = 'decline' THEN
-        results[item.position] := alkstore._decline(queue, item.job_id, item.attempt, item.error, item.delay_s);
-      ELSIF (CASE WHEN item.outcome IN ('ack', 'fail') OR item.outcome = 'retry' AND job.used >= job.max_attempts
-        THEN (alkstore._lock_to_end(queue, ARRAY[item.job_id], ARRAY[item.attempt], moment, item.outcome <> 'ack')).locked IS NULL END)
-      THEN
-        results[item.position] := 'locked';
-      ELSIF NOT (CASE item.outcome
-        WHEN 'ack' THEN alkstore.ack(queue, item.job_id, item.attempt)
-        WHEN 'retry' THEN alkstore._retry(queue, item.job_id, job.used, job.max_attempts, job.backoff_base_s, item.error, item.delay_s)
-        WHEN 'fail' THEN alkstore.fail(queue, item.job_id, item.attempt, item.error)
-        WHEN 'release' THEN alkstore._release(queue, item.job_id, item.attempt, item.delay_s, valid_at)
-        ELSE alkstore.heartbeat(queue, item.job_id, item.attempt)
-      END) THEN
-        results[item.position] := 'rejected';
-      END IF;
+      results[item.position] := alkstore._settle_one(
+        queue, item.job_id, item.attempt, coalesce(item.outcome, 'ack'), item.error, item.delay_s, moment);
     END LOOP;
   END IF;
   RETURN QUERY SELECT unnest(job_ids), unnest(attempts), unnest(results);
@@ -9745,9 +10114,10 @@ locked, so one such job delays no other.
 
 - `queue`: the queue name.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
-- `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a claim
-  whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
-  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by `doctor`.
+- `outcomes`: `ack`, `retry`, `fail`, `release` or `heartbeat`. Each acts like the call of that name, except that a
+  claim whose lease has expired can still be released until the job is claimed again or dead-lettered. Default: `ack`.
+  `decline` releases a job that this worker cannot run, stores the error, refunds rate limits and is reported by
+  `doctor`.
 - `errors`: the `error` of each `retry`, `fail` and `decline`, and NULL for other outcomes.
 - `delays_s`: the `delay_s` of each `retry`, `release` and `decline`, and NULL for other outcomes.
 
@@ -9756,7 +10126,8 @@ Returns one `settled_job` row for each claim, in the order given.
 Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
-  SELECT * FROM alkstore.settle_batch(''emails'', ARRAY[1, 2], ARRAY[1, 1], ARRAY[''ack'', ''retry''], ARRAY[NULL, ''timeout'']);';
+  SELECT * FROM alkstore.settle_batch(
+    ''emails'', ARRAY[1, 2], ARRAY[1, 1], ARRAY[''ack'', ''retry''], ARRAY[NULL, ''timeout'']);';
 
 CREATE FUNCTION alkstore.subscribe(stream text, consumer text, after bigint DEFAULT NULL::bigint) RETURNS boolean
     LANGUAGE plpgsql SECURITY DEFINER
@@ -10450,7 +10821,7 @@ CREATE VIEW alkstore._doctor_history AS
 CREATE VIEW alkstore._expected_objects AS
  SELECT key AS kind,
     (name)::name AS name
-   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_idempotency_key","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity","_turn"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_idempotency_key_pkey","_idempotency_key_prune","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey","_turn_pkey"], "type" : ["child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_failing","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_retry","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_keys","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_shared","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_claim_shares","_claim_turns","_count_backlog","_cut","_decline","_delete_attempts","_delete_ended_batches","_delete_expired_keys","_delete_statuses","_doctor_jobs","_doctor_sequences","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_enqueue","_enqueue_keyed","_erase_jobs","_erase_keys","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_live_child","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_lane_key","_latest_receipt","_leave","_limit_key","_lock_keyed","_lock_to_end","_lock_to_end","_lock_tracked","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_may_notify","_may_prefetch_slots","_merge_task_activity","_move_to","_move_turn","_needs_write","_next_planned","_next_turns","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_queues","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pick","_pick_from_mark","_pick_from_mark","_pick_merged","_pick_slowly","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_promote_tenants","_prune_backlog_samples","_prune_inherited_limits","_prune_keys","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_reported_queue","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_until","_sample_backlog","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settled_offset","_shared_name","_shorten_walk","_stop_row","_store_keys","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_jobs","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_next","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","enqueue_once","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
+   FROM json_each('{ "table" : ["_activity","_attempt","_backlog_sample","_batch","_batch_tally","_child","_consumer","_dead_job","_deletion_scan","_ended_batch","_event","_idempotency_key","_job","_keyed_job","_lock","_paused_queue","_place","_planned_run","_queue_limit","_queue_setting","_receipt","_schedule","_schedule_detail","_schedule_state","_setting","_status","_task_activity","_turn"], "sequence" : ["_event_batch_id_seq","_job_id_seq","_place_event_offset_seq"], "index" : ["_activity_pkey","_attempt_done","_attempt_pkey","_attempt_prune","_backlog_sample_age","_backlog_sample_pkey","_batch_nested","_batch_pkey","_batch_queue","_batch_tally_pkey","_child_parent","_child_pkey","_consumer_pkey","_dead_job_died","_dead_job_pkey","_dead_job_prune","_dead_job_queue_died","_deletion_scan_pkey","_ended_batch_pkey","_ended_batch_prune","_event_pkey","_idempotency_key_pkey","_idempotency_key_prune","_job_due","_job_expires","_job_pkey","_job_ready","_keyed_job_begun","_keyed_job_line","_keyed_job_pkey","_keyed_job_unique","_lock_expires","_lock_pkey","_paused_queue_pkey","_place_pkey","_planned_run_pkey","_queue_limit_pkey","_queue_setting_pkey","_receipt_kept","_receipt_pkey","_schedule_detail_pkey","_schedule_due","_schedule_pkey","_schedule_state_pkey","_setting_pkey","_status_parent","_status_pkey","_status_prune","_task_activity_age","_task_activity_pkey","_turn_pkey"], "type" : ["_admission","_picked","_rotation","child_result","claim_result","claimed_job","fired_schedule","job_status","parent_job","settled_job","stream_event"], "view" : ["_batch_states","_current_limits","_doctor_batches","_doctor_claims","_doctor_declined","_doctor_failing","_doctor_history","_doctor_objects","_doctor_others","_doctor_past","_doctor_queues","_doctor_rights","_doctor_schedules","_doctor_server","_doctor_waits","_doctor_workers","_expected_objects","_held_queues","_jobs_by_claim","_jobs_by_death","_jobs_by_due","_jobs_by_error","_jobs_by_expiry","_jobs_by_id","_jobs_by_notice","_jobs_by_queue_death","_jobs_by_retry","_jobs_by_serial_key","_postponed_parents","_schedule_clocks","_undumped_grants","activity","backlog_history","batches","child_jobs","consumers","dead_job_details","dead_jobs","doctor","finished_job_details","job_history","jobs","limit_usage","limits","live_job_details","locks","planned_runs","queue_settings","queue_stats","queue_totals","schedule_details","schedule_status","schedules","shared_limits","streams","task_activity","task_stats","tenant_stats","workers"], "trigger" : ["_check_dump","_place_batch","_prune_keys","_prune_locks","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_refuse_write","_write_dead_job","_write_limit","_write_schedule"], "function" : ["_ack_unlocked","_acquire_lock","_add_histograms","_add_keyed","_add_task_activity","_admit","_admit","_admit_claim","_admit_shared","_admit_shares","_advance_job_ids","_advance_sequence","_advance_stream_sequences","_allowance","_alone","_anonymize_children","_awaited_results","_backoff_s","_base_queue","_begin","_bury","_bury_exhausted","_cancel","_cancel_serial","_cancel_unlocked","_cancel_unstarted","_channel","_charge_limits","_charge_shares","_check_batch","_check_calendar","_check_count","_check_dump","_check_durations","_check_histogram","_check_limit","_check_name","_check_offset","_check_option","_check_options","_check_payload","_check_public_name","_check_request","_check_serial","_check_tasks","_check_ttl","_check_value","_choose","_claim","_claim","_claim_shares","_claim_turns","_count_backlog","_cut","_deal_shares","_decline","_delete_attempts","_delete_ended_batches","_delete_expired_keys","_delete_statuses","_doctor_jobs","_doctor_sequences","_drop_spent","_empty_batch","_end_claims","_end_keyed","_end_statuses","_end_tracked","_end_turns","_ends_call","_enqueue","_enqueue_keyed","_erase_jobs","_erase_keys","_erase_parent_queues","_erase_serial","_erase_settings","_erase_window","_extended_until","_find_erasable","_find_mark","_find_parent_queues","_fire","_fire_keyed","_forget_children","_give_up_on_ring","_goal_after","_grant","_grant_tables","_has_backlog","_has_due_entry","_has_limits","_has_live_child","_has_pauses","_has_settings","_history_s","_hold_parents","_in_step","_interval_s","_is_long_scan","_is_mostly_dead","_is_of_tenant","_is_outdated","_is_paused","_is_unchecked","_is_within_batch","_keep_grants_in_dumps","_keep_predecessors","_lane_key","_latest_receipt","_lease","_leave","_limit_key","_line_up","_lock_keyed","_lock_limits","_lock_to_end","_lock_to_end","_lock_tracked","_look_again","_lose_result","_make_way","_mark_batch","_mark_key","_mark_scope","_max_passed","_max_turns","_may_notify","_may_prefetch_slots","_merge_task_activity","_move_to","_move_turn","_needs_choice","_needs_write","_next_planned","_next_turns","_notice_form","_notify","_notify_if_always","_now","_open_batch","_open_queues","_open_status","_opens_at","_outbox_queue","_pages_read","_parent_queue_form","_pass_quota","_pick","_pick_after_mark","_pick_from_mark","_pick_from_mark","_pick_in_rounds","_pick_jobs","_pick_merged","_pick_shares","_pick_slowly","_pick_with_due","_pin_shard","_place_batch","_plan","_prepare_publishing","_promote","_promote_tenants","_prune_backlog_samples","_prune_inherited_limits","_prune_keys","_prune_locks","_prune_receipts","_publish","_purge_batch","_put_aside","_put_tenants_aside","_record_admitted","_record_attempts","_record_batches","_record_cancelled","_record_lapses","_record_skips","_refuse_name","_refuse_write","_rejoin","_rejoin_batches","_release","_release_lock","_reported_queue","_request_lock_pruning","_resume_scan","_retry","_retry_unlocked","_revoke_defaults","_rights","_round_ms","_rows_read","_runs_alone","_runs_until","_sample_backlog","_save_rotation","_save_schedule","_scan_tenants","_send_notices","_set_mark","_settle_one","_settled_offset","_shared_name","_short_scan","_shorten_walk","_start_rotation","_stop_row","_store_keys","_store_limit","_successor","_sum_durations","_sum_up_activity","_summarize_durations","_sweep_expired","_sweep_expired","_sweep_queue","_take_turn","_tally_children","_task_name","_trigger","_unswept_page","_unswept_tenants","_wait_for_turn","_waiting_parents","_wake","_wake_freed","_wake_key","_wake_requested","_wake_tenant","_why_refused","_why_short","_with_attempts","_with_key","_write_dead_job","_write_limit","_write_receipt","_write_schedule","ack","ack_batch","ack_jobs","ack_with_results","acquire_lock","active_tenants","add_children","cancel","cancel_batch","check_in","check_in_tasks","check_out","claim","claim_job","claim_next","claim_with_capacity","claim_with_key_prefetch","debounce","discard","end_claims","enqueue","enqueue_batch","enqueue_once","erase_tenant","extend_calendar","fail","find_claims","fire_schedules","get_batch","get_child_results","get_history","get_job","get_parent","get_status","grant_application","grant_operator","grant_producer","grant_scheduler","grant_viewer","grant_worker","heartbeat","is_notice","last_offset","lead_schedules","mute","next_due","notify","notify_default","outbox_cancel","outbox_claim","outbox_claim_with_capacity","outbox_claim_with_key_prefetch","outbox_enqueue","outbox_get_job","outbox_sweep_expired","outbox_sweep_expired","pause","pause_schedule","payload_limit","publish","publish_batch","purge_history","read_stream","recover_claims","release","release","release_lock","renew_lock","replace_job","reschedule","resign_schedules","resume","resume_schedule","retry","revive","revoke_all","run_jobs","save_offset","schedule","set_dead_notice","set_history","set_limit","set_notify_default","set_payload_limit","set_progress","set_result","set_schedule","set_shared_limit","settle_batch","subscribe","sweep_all","sweep_expired","sweep_expired","trigger_run","trigger_schedule","trim_stream","unschedule","unsubscribe","version","wake_channel"] }'::json) k(key, value),
     LATERAL json_array_elements_text(value) n(name);
 
 CREATE VIEW alkstore._doctor_objects AS
@@ -13100,6 +13471,12 @@ CREATE TRIGGER _write_limit INSTEAD OF INSERT OR DELETE OR UPDATE ON alkstore.li
 
 CREATE TRIGGER _write_schedule INSTEAD OF DELETE OR UPDATE ON alkstore.schedules FOR EACH ROW EXECUTE FUNCTION alkstore._write_schedule();
 
+REVOKE ALL ON TYPE alkstore._admission FROM PUBLIC;
+
+REVOKE ALL ON TYPE alkstore._picked FROM PUBLIC;
+
+REVOKE ALL ON TYPE alkstore._rotation FROM PUBLIC;
+
 REVOKE ALL ON TYPE alkstore.child_result FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.claim_result FROM PUBLIC;
@@ -13116,6 +13493,8 @@ REVOKE ALL ON TYPE alkstore.settled_job FROM PUBLIC;
 
 REVOKE ALL ON TYPE alkstore.stream_event FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._ack_unlocked(queue text, job_ids bigint[], attempts bigint[], outcomes text[], errors text[], delays_s bigint[], moment timestamp with time zone, OUT others bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._acquire_lock(name text, owner text, ttl_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._add_histograms(a bigint[], b bigint[]) FROM PUBLIC;
@@ -13128,7 +13507,11 @@ REVOKE ALL ON FUNCTION alkstore._admit(queue text, INOUT wanted bigint, OUT mome
 
 REVOKE ALL ON FUNCTION alkstore._admit(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT reason text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._admit_claim(name text, wanted bigint, capacity bigint, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._admit_shared(queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid, OUT moment timestamp with time zone, OUT held bigint[], OUT shared_held bigint[], OUT reason text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._admit_shares(base text, names text[], shares bigint[], moment timestamp with time zone, prefetches boolean, OUT allowed bigint[], OUT limit_rows tid[], OUT helds text[], OUT limited text[], OUT has_slots boolean, OUT has_rate boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._advance_job_ids() FROM PUBLIC;
 
@@ -13163,6 +13546,10 @@ REVOKE ALL ON FUNCTION alkstore._cancel_unlocked(job_ids bigint[], n bigint, par
 REVOKE ALL ON FUNCTION alkstore._cancel_unstarted(queue text, job_ids bigint[], state alkstore._schedule_state) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._channel(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._charge_limits(queue text, moment timestamp with time zone, admitted alkstore._admission, picked bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._charge_shares(names text[], moment timestamp with time zone, ids bigint[], counts integer[], limit_rows tid[], helds text[], has_rate boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._check_batch(payloads anycompatible) FROM PUBLIC;
 
@@ -13214,6 +13601,8 @@ REVOKE ALL ON FUNCTION alkstore._count_backlog(base text, moment timestamp with 
 
 REVOKE ALL ON FUNCTION alkstore._cut(error text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._deal_shares(INOUT names text[], jobs bigint, turns bigint, OUT shares bigint[], OUT last integer) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._decline(queue text, job_id bigint, attempt bigint, error text, delay_s bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._delete_attempts(job_ids bigint[], attempts bigint[], n bigint) FROM PUBLIC;
@@ -13228,6 +13617,8 @@ REVOKE ALL ON FUNCTION alkstore._doctor_jobs() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._doctor_sequences(highest_job_id bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._drop_spent(INOUT r alkstore._rotation, last integer, delivered text[], shares bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._empty_batch(parent bigint, is_blocked boolean, INOUT job_budget bigint, INOUT row_budget bigint, OUT done boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_claims(queue text, worker_id text, job_id bigint, attempt bigint, except_ids bigint[], with_keyed boolean) FROM PUBLIC;
@@ -13237,6 +13628,10 @@ REVOKE ALL ON FUNCTION alkstore._end_keyed(queue text, job_id bigint, attempt bi
 REVOKE ALL ON FUNCTION alkstore._end_statuses(job_ids bigint[], children bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._end_tracked(job_ids bigint[], ending text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._end_turns(INOUT r alkstore._rotation, last integer, delivered text[], is_cut_short boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._ends_call(alone boolean, stopped_by text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._enqueue(queue text, payload json, delay_s bigint, run_at timestamp with time zone, priority bigint, expires_s bigint, max_attempts bigint, visibility_timeout_s bigint, backoff_base_s bigint, dead_letter_retention_s bigint) FROM PUBLIC;
 
@@ -13268,6 +13663,10 @@ REVOKE ALL ON FUNCTION alkstore._fire_keyed(due alkstore._schedule, boundary tim
 
 REVOKE ALL ON FUNCTION alkstore._forget_children(parent_ids bigint[]) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._give_up_on_ring(INOUT r alkstore._rotation, open_queues text[], reached text, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._goal_after(goal text, origin text, name text) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._grant(role text, kind text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._grant_tables() FROM PUBLIC;
@@ -13276,7 +13675,11 @@ REVOKE ALL ON FUNCTION alkstore._has_backlog(queue text, moment timestamp with t
 
 REVOKE ALL ON FUNCTION alkstore._has_due_entry(queue text, moment timestamp with time zone) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._has_limits() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._has_live_child(parent bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._has_pauses() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._has_settings() FROM PUBLIC;
 
@@ -13288,11 +13691,15 @@ REVOKE ALL ON FUNCTION alkstore._in_step(boundary timestamp with time zone, star
 
 REVOKE ALL ON FUNCTION alkstore._interval_s(spec text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._is_long_scan(pages bigint, jobs integer, queues integer) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._is_mostly_dead() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_of_tenant(queue text, suffix text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_outdated(l alkstore._queue_limit, of_prefix alkstore._queue_limit) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._is_paused(name text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._is_unchecked(sequence regclass) FROM PUBLIC;
 
@@ -13306,17 +13713,25 @@ REVOKE ALL ON FUNCTION alkstore._lane_key(queue text, lane integer) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._latest_receipt(queue text, instance text, moment timestamp with time zone, OUT request bigint, OUT replaced bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._lease(picked bigint[], worker_id text, moment timestamp with time zone, limited text[], with_slots text[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._leave(job_ids bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._limit_key(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._line_up(INOUT r alkstore._rotation, turns bigint, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._lock_keyed(job_ids bigint[]) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._lock_limits(names text[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_to_end(queue text, job_ids bigint[], attempts bigint[], moment timestamp with time zone, fails boolean, OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean, OUT related bigint[]) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lock_tracked(job_ids bigint[], fails boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._look_again(INOUT r alkstore._rotation, turns bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._lose_result(child bigint, parent bigint, child_queue text) FROM PUBLIC;
 
@@ -13328,6 +13743,10 @@ REVOKE ALL ON FUNCTION alkstore._mark_key(stream text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._mark_scope(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._max_passed() FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._max_turns() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._may_notify() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._may_prefetch_slots(queue text) FROM PUBLIC;
@@ -13337,6 +13756,8 @@ REVOKE ALL ON FUNCTION alkstore._merge_task_activity(moment timestamp with time 
 REVOKE ALL ON FUNCTION alkstore._move_to(job_id bigint, run_at timestamp with time zone, priority bigint, moment timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._move_turn(INOUT turn alkstore._turn, name text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._needs_choice(lapsed boolean, claim_expires_at timestamp with time zone, attempts bigint, released bigint, max_attempts bigint, unique_key text, serial_key text, gated boolean, prefetches boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._needs_write(is_found boolean, locked_row text, old_row text, new_row text) FROM PUBLIC;
 
@@ -13366,15 +13787,27 @@ REVOKE ALL ON FUNCTION alkstore._pages_read() FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._parent_queue_form() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._pass_quota(base text, missing bigint, capacity bigint, is_shared boolean, OUT jobs bigint, OUT turns bigint, OUT reason text, OUT shared_row tid, OUT shared_held bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._pick(j alkstore._job) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_after_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked alkstore._picked) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pick_from_mark(queue text, moment timestamp with time zone, wanted bigint, pages bigint, capacity bigint, idle boolean, OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._pick_in_rounds(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_jobs(queue text, moment timestamp with time zone, wanted bigint, capacity bigint, idle boolean, OUT picked alkstore._picked) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._pick_merged(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint, capacity bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._pick_shares(names text[], allowed bigint[], moment timestamp with time zone, prefetches boolean, OUT ids bigint[], OUT counts integer[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._pick_slowly(queue text, moment timestamp with time zone, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint, capacity bigint, idle boolean) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._pick_with_due(queue text, moment timestamp with time zone, wanted bigint, mark bigint[], due bigint[], passed text[], capacity bigint, max_rows bigint, OUT ids bigint[], OUT needs_choice boolean) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._pin_shard(value text) FROM PUBLIC;
 
@@ -13414,6 +13847,8 @@ REVOKE ALL ON FUNCTION alkstore._record_batches(parent_ids bigint[], ending text
 
 REVOKE ALL ON FUNCTION alkstore._record_cancelled(job_ids bigint[], moment timestamp with time zone, keep_s bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._record_lapses(queue text, moment timestamp with time zone, picked bigint[]) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._record_skips(name text, runs bigint, boundary timestamp with time zone, reason text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._refuse_name(what text, name text) FROM PUBLIC;
@@ -13446,9 +13881,13 @@ REVOKE ALL ON FUNCTION alkstore._round_ms(ms bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._rows_read() FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._runs_alone(lapsed boolean, claim_expires_at timestamp with time zone, attempts bigint, released bigint, max_attempts bigint) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._runs_until(due alkstore._schedule, until timestamp with time zone, OUT runs bigint, OUT boundary timestamp with time zone) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._sample_backlog(base text, moment timestamp with time zone) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._save_rotation(r alkstore._rotation) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._save_schedule(name text, spec text, seconds bigint, queue text, payload json, priority bigint, max_attempts bigint, expires_s bigint, start_at timestamp with time zone, unique_key text, serial_key text) FROM PUBLIC;
 
@@ -13458,11 +13897,17 @@ REVOKE ALL ON FUNCTION alkstore._send_notices(dead_ids bigint[], notice_queue te
 
 REVOKE ALL ON FUNCTION alkstore._set_mark(queue text, moment timestamp with time zone, last_picked bigint) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._settle_one(queue text, job_id bigint, attempt bigint, outcome text, error text, delay_s bigint, moment timestamp with time zone) FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._settled_offset(stream text, after bigint) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._shared_name(queue text) FROM PUBLIC;
 
+REVOKE ALL ON FUNCTION alkstore._short_scan() FROM PUBLIC;
+
 REVOKE ALL ON FUNCTION alkstore._shorten_walk(queue text, moment timestamp with time zone, picked bigint[], due bigint[], pages bigint, rows_read bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._start_rotation(base text, moment timestamp with time zone, OUT r alkstore._rotation) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._stop_row(queue text, reason text) FROM PUBLIC;
 
@@ -13509,6 +13954,12 @@ REVOKE ALL ON FUNCTION alkstore._wake_key(queue text) FROM PUBLIC;
 REVOKE ALL ON FUNCTION alkstore._wake_requested(queue text) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._wake_tenant(queue text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._why_refused(job_id bigint) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._why_short(r alkstore._rotation, reason text) FROM PUBLIC;
+
+REVOKE ALL ON FUNCTION alkstore._with_attempts(INOUT picked alkstore._picked) FROM PUBLIC;
 
 REVOKE ALL ON FUNCTION alkstore._with_key(a alkstore._task_activity, queue text, task text, period_s bigint, started_at timestamp with time zone) FROM PUBLIC;
 
