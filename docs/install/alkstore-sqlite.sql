@@ -247,6 +247,7 @@ DROP VIEW IF EXISTS main.__alkstore_check_task;
 DROP VIEW IF EXISTS main.__alkstore_claim;
 DROP VIEW IF EXISTS main.__alkstore_claim_fitting;
 DROP VIEW IF EXISTS main.__alkstore_claim_job;
+DROP VIEW IF EXISTS main.__alkstore_claim_pass;
 DROP VIEW IF EXISTS main.__alkstore_claim_share;
 DROP VIEW IF EXISTS main.__alkstore_claim_shares;
 DROP VIEW IF EXISTS main.__alkstore_claim_turns;
@@ -330,6 +331,7 @@ DROP VIEW IF EXISTS main.__alkstore_record_tasks;
 DROP VIEW IF EXISTS main.__alkstore_refuse_payload;
 DROP VIEW IF EXISTS main.__alkstore_rejoin_batch;
 DROP VIEW IF EXISTS main.__alkstore_release;
+DROP VIEW IF EXISTS main.__alkstore_remember_turn;
 DROP VIEW IF EXISTS main.__alkstore_replace_job;
 DROP VIEW IF EXISTS main.__alkstore_rewind;
 DROP VIEW IF EXISTS main.__alkstore_rewrite;
@@ -338,6 +340,7 @@ DROP VIEW IF EXISTS main.__alkstore_save_scan;
 DROP VIEW IF EXISTS main.__alkstore_save_schedule;
 DROP VIEW IF EXISTS main.__alkstore_save_status;
 DROP VIEW IF EXISTS main.__alkstore_scan_tenant;
+DROP VIEW IF EXISTS main.__alkstore_scan_tenants;
 DROP VIEW IF EXISTS main.__alkstore_schedule_clocks;
 DROP VIEW IF EXISTS main.__alkstore_schedule_failed;
 DROP VIEW IF EXISTS main.__alkstore_schedule_set;
@@ -346,6 +349,7 @@ DROP VIEW IF EXISTS main.__alkstore_set_claim_stop;
 DROP VIEW IF EXISTS main.__alkstore_settle;
 DROP VIEW IF EXISTS main.__alkstore_skip_until;
 DROP VIEW IF EXISTS main.__alkstore_start_deleting;
+DROP VIEW IF EXISTS main.__alkstore_start_search;
 DROP VIEW IF EXISTS main.__alkstore_store_limit;
 DROP VIEW IF EXISTS main.__alkstore_sweep_expired;
 DROP VIEW IF EXISTS main.__alkstore_sweep_step;
@@ -3975,10 +3979,24 @@ BEGIN
   LIMIT NEW.n;
 END;
 
--- The part of alkstore_claim_next (claim_next.sql) that remembers whose turn it is. The PostgreSQL file explains the ring, the
--- search and the columns. With a single writer, there are no lanes.
+-- The part of alkstore_claim_next (claim_next.sql) that remembers whose turn it is.
 --
 -- Changes: __alkstore_turn, and what __alkstore_promote changes.
+--
+-- The ring consists of the tenants in the ready index, in descending order of their names, and then the base queue.
+-- A scan of the due index adds the tenants whose jobs have become due.
+--
+-- Thousands of tenants can be paused or at their limits, so a pass gives up after max_passed of them. That starts a
+-- search, which later calls continue once around the ring, and which is not repeated in the same second. Meanwhile,
+-- the queues that the search has found take turns.
+--
+-- Each base queue has one row. With a single writer, it needs no lanes as on PostgreSQL.
+--   served       The position: the last queue that had its turn or was passed.
+--   goal         Where an unfinished search began, and will end.
+--   searched_at  When the last search began.
+--   recent       The queues that searches have found, in the order of their next turns.
+--   scanned      The last name of an unfinished scan.
+--   scanned_at   When a scan was last recorded. Jobs become due at whole seconds, so one in each is enough.
 CREATE TABLE IF NOT EXISTS __alkstore_turn (
   queue       TEXT PRIMARY KEY,
   served      TEXT NOT NULL,
@@ -3989,38 +4007,108 @@ CREATE TABLE IF NOT EXISTS __alkstore_turn (
   scanned_at  INTEGER
 ) WITHOUT ROWID;
 
--- `state` is 1 if a queue can deliver a job, 0 if it has none or is paused, and -1 if it is at its own limit. next_due.sql explains
--- the column `queues`.
+-- A queue is `held` at its own limit, `open` if it can deliver a job, and `closed` if it has none or is paused.
+-- next_due.sql explains the column `queues`.
 CREATE VIEW IF NOT EXISTS __alkstore_turn_state(queues, name, state) AS
-SELECT q.json, q.value, iif(
-  (SELECT jobs FROM __alkstore_allowance WHERE queue = q.value) <= 0 AND EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = q.value),
-  -1, (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.value)))
+SELECT q.json, q.value, CASE
+  WHEN (SELECT jobs FROM __alkstore_allowance WHERE queue = q.value) <= 0
+    AND EXISTS (SELECT 1 FROM __alkstore_current_limits WHERE queue = q.value) THEN 'held'
+  WHEN (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(q.value)) THEN 'open'
+  ELSE 'closed' END
 FROM json_each q;
 
--- Moves the position to `name`, and ends the search if its goal was on the way.
+-- Moves the position to `name`, unless that is NULL, and ends the search if its goal was on the way. The ring runs
+-- backward, and a move to the same name is a whole lap.
 CREATE VIEW IF NOT EXISTS __alkstore_move_turn(queue, name) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_move_turn_call INSTEAD OF INSERT ON __alkstore_move_turn
 WHEN NEW.name IS NOT NULL
 BEGIN
-  INSERT INTO __alkstore_turn(queue, served) SELECT NEW.queue, NEW.queue WHERE NEW.name <> NEW.queue ON CONFLICT DO NOTHING;
+  -- A queue without tenants needs no row.
+  INSERT INTO __alkstore_turn(queue, served) SELECT NEW.queue, NEW.queue WHERE NEW.name <> NEW.queue
+  ON CONFLICT DO NOTHING;
   UPDATE __alkstore_turn SET
     served = NEW.name,
-    goal = CASE WHEN (goal < served) + (goal >= NEW.name) <= (NEW.name < served) THEN goal END
+    goal = CASE
+      WHEN NEW.name < served AND (goal >= NEW.name AND goal < served) THEN NULL
+      WHEN NEW.name >= served AND (goal >= NEW.name OR goal < served) THEN NULL
+      ELSE goal END
   WHERE queue = NEW.queue;
 END;
 
--- One step of the scan of the due index. It promotes a tenant's jobs, unless the call has changed `max_changes` rows in all. A scan
--- is recorded once it has 50 steps, because a shorter one costs less than a write. Step 0 is where an unfinished one continues.
-CREATE VIEW IF NOT EXISTS __alkstore_scan_tenant(queue, name, step, max_changes, now) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+-- Starts a search if a pass has given up, unless one is under way. If the pass has found open queues, the position
+-- moves only with their turns, because the call may end before those.
+CREATE VIEW IF NOT EXISTS __alkstore_start_search(queue, gave_up_at, has_found) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_start_search_call INSTEAD OF INSERT ON __alkstore_start_search
+WHEN NEW.gave_up_at IS NOT NULL
+BEGIN
+  INSERT INTO __alkstore_turn(queue, served, goal, searched_at)
+  VALUES (NEW.queue, NEW.queue, NEW.queue, (SELECT now FROM __alkstore_clock))
+  ON CONFLICT DO UPDATE SET goal = served, searched_at = excluded.searched_at WHERE goal IS NULL;
+  INSERT INTO __alkstore_move_turn(queue, name) SELECT NEW.queue, NEW.gave_up_at WHERE NOT NEW.has_found;
+END;
+
+-- Puts `name` last in `recent`, if a search is under way or the pass uses that list. A queue that the last lap of the
+-- pass has not reached does not end its turn, and keeps its place.
+CREATE VIEW IF NOT EXISTS __alkstore_remember_turn(queue, name, ends_turn, uses_recent) AS
+SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_remember_turn_call INSTEAD OF INSERT ON __alkstore_remember_turn
+WHEN NEW.uses_recent OR (SELECT goal FROM __alkstore_turn WHERE queue = NEW.queue) IS NOT NULL
+BEGIN
+  UPDATE __alkstore_turn SET recent = json_insert(
+    (SELECT json_group_array(value) FROM json_each(recent) WHERE value <> NEW.name), '$[#]', NEW.name)
+  WHERE queue = NEW.queue AND (NEW.ends_turn OR NOT instr(recent, json_quote(NEW.name)));
+  -- With this many open queues, the ring is not sparse, and needs no search.
+  UPDATE __alkstore_turn SET recent = '[]', goal = NULL, searched_at = NULL
+  WHERE queue = NEW.queue AND json_array_length(recent) > 64 /* max_recent */;
+END;
+
+-- Scans up to max_scan tenants in the due index, if a scan is unfinished or none has been recorded in this second.
+-- It visits those with due jobs, and those at which it must record its progress:
+--   resumed     An unfinished scan continues here, and may now end.
+--   long        Repeating the scan would cost more than recording it.
+--   unfinished  The next call must continue here.
+CREATE VIEW IF NOT EXISTS __alkstore_scan_tenants(queue, bound, now) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_scan_tenants_call INSTEAD OF INSERT ON __alkstore_scan_tenants
+BEGIN
+  INSERT INTO __alkstore_scan_tenant(queue, name, progress, max_changes, now)
+  SELECT NEW.queue, name, progress, total_changes() + 10000 /* max_promoted */, NEW.now
+  FROM (
+    WITH RECURSIVE due(name, step) AS (
+      SELECT coalesce(scanned, NEW.queue || '/tenant='), iif(scanned IS NULL, 1, 0)
+      FROM (SELECT 1) LEFT JOIN __alkstore_turn ON queue = NEW.queue
+      WHERE scanned IS NOT NULL OR scanned_at IS NOT NEW.now
+      UNION ALL
+      SELECT
+        (SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue > name),
+        step + 1
+      FROM due WHERE name < NEW.bound AND step < 1000 /* max_scan */)
+    SELECT name, step, CASE step
+      WHEN 0 THEN 'resumed'
+      WHEN 50 /* short_scan */ THEN 'long'
+      WHEN 1000 /* max_scan */ THEN 'unfinished' END AS progress
+    FROM due)
+  WHERE name < NEW.bound AND (progress IS NOT NULL OR EXISTS (
+    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE queue = name AND ready = 0 AND due_at <= NEW.now))
+  ORDER BY step;
+END;
+
+-- Promotes a tenant's due jobs, unless the connection has changed `max_changes` rows in all, and records any progress.
+CREATE VIEW IF NOT EXISTS __alkstore_scan_tenant(queue, name, progress, max_changes, now) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_scan_tenant_call INSTEAD OF INSERT ON __alkstore_scan_tenant
 BEGIN
-  INSERT INTO __alkstore_promote SELECT NEW.name, NEW.now
+  INSERT INTO __alkstore_promote(queue, now) SELECT NEW.name, NEW.now
   WHERE total_changes() < NEW.max_changes AND NEW.name <> NEW.queue || '/tenant=__alkstore_notices'
     AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.name);
-  INSERT INTO __alkstore_turn(queue, served, scanned_at) SELECT NEW.queue, NEW.queue, NEW.now WHERE NEW.step IN (0, 50, 1000)
-  ON CONFLICT DO UPDATE SET scanned = iif(NEW.step = 1000, NEW.name, NULL), scanned_at = NEW.now;
+  INSERT INTO __alkstore_turn(queue, served, scanned_at)
+  SELECT NEW.queue, NEW.queue, NEW.now WHERE NEW.progress IS NOT NULL
+  ON CONFLICT DO UPDATE SET scanned = iif(NEW.progress = 'unfinished', NEW.name, NULL), scanned_at = NEW.now;
 END;
 
 -- alkstore_claim_next: Claims jobs from `queue` and its tenants, except the tenant for notices. They take turns, and the
@@ -4042,10 +4130,16 @@ END;
 
 -- Changes: __alkstore_turn (turns.sql), and the tables that alkstore_claim_with_capacity changes.
 --
--- 1. __alkstore_claim_turns promotes the tenants' due jobs, and makes up to eight passes, because a trigger cannot loop.
--- 2. __alkstore_find_turns follows the ring to the next open queues.
--- 3. __alkstore_claim_shares divides the missing jobs among them.
--- 4. __alkstore_claim_share claims from one of them.
+-- Suppose that the tenants c, b and a have 9, 1 and 9 jobs, and a call asks for 6. Its first pass finds the three
+-- tenants, and gives each a share of 2. That yields only 5 jobs, so a second pass continues after a, and takes one
+-- more from c. The next call starts after c.
+--
+-- Each of these steps calls the next:
+--   __alkstore_claim_turns   makes the passes, and returns their jobs.
+--   __alkstore_claim_pass    decides how many jobs one pass may claim, and in how many turns.
+--   __alkstore_find_turns    follows the ring (turns.sql) to the open queues that get these turns.
+--   __alkstore_claim_shares  divides the jobs among those queues.
+--   __alkstore_claim_share   claims from one of them.
 CREATE VIEW IF NOT EXISTS alkstore_claim_next(queue, worker_id, n, capacity, idle, instance, request, prefetch_keys) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
@@ -4053,146 +4147,229 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_claim_next_check INSTEAD OF INSERT ON al
 BEGIN
   -- This checks the names and clears the last result.
   INSERT INTO alkstore_claim(queue, worker_id, n) VALUES (NEW.queue, NEW.worker_id, 0);
-  INSERT INTO __alkstore_check_option
-  VALUES ('n', NEW.n, NULL, NULL), ('capacity', NEW.capacity, 0, 2147483647), ('idle', NEW.idle, 0, 1), ('prefetch_keys', NEW.prefetch_keys, 0, 1);
-  INSERT INTO __alkstore_offer_once(queue, worker_id, n, capacity, idle, keys_may_wait, instance, request, takes_turns)
+  INSERT INTO __alkstore_check_option VALUES
+    ('n', NEW.n, NULL, NULL),
+    ('capacity', NEW.capacity, 0, 2147483647),
+    ('idle', NEW.idle, 0, 1),
+    ('prefetch_keys', NEW.prefetch_keys, 0, 1);
+  -- This refuses a repeated request, calls __alkstore_claim_turns and writes the receipt.
+  INSERT INTO __alkstore_offer_once(queue, worker_id, instance, request, n, capacity, idle, keys_may_wait, takes_turns)
   VALUES (
-    NEW.queue, NEW.worker_id, coalesce(CAST(NEW.n AS INTEGER), 1), CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER),
-    NEW.idle IS NOT FALSE, NEW.prefetch_keys IS TRUE, NEW.instance, NEW.request, 1);
+    NEW.queue, NEW.worker_id, NEW.instance, NEW.request,
+    coalesce(CAST(NEW.n AS INTEGER), 1),
+    CAST(coalesce(NEW.capacity, NEW.n, 1) AS INTEGER),
+    NEW.idle IS NOT FALSE,
+    NEW.prefetch_keys IS TRUE,
+    true);
 END;
 
--- Each queue's claim needs __alkstore_claimed to itself, so the jobs wait here until the call ends. Each pass that finds an open queue
--- adds a row without a job.
+-- Each queue's claim needs __alkstore_claimed to itself, so the jobs wait here until the call ends. Each pass that
+-- finds an open queue also adds a marker, which is a row without a job.
 CREATE TABLE IF NOT EXISTS __alkstore_gathered (position INTEGER PRIMARY KEY, job_id INTEGER);
 
--- `shared` names the row of the shared limit, and `bound` is above the names of the tenants. It is NULL for a tenant, which has none.
-CREATE VIEW IF NOT EXISTS __alkstore_claim_turns(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now) AS
+-- `shared` names the row of the shared limit. `bound` is above the names of the tenants, or NULL if `queue` is itself
+-- a tenant's.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_turns(
+  queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_turns_call INSTEAD OF INSERT ON __alkstore_claim_turns
 BEGIN
-  -- These two reasons end the passes. Any other stays, so that a repeated empty call writes nothing.
+  -- 1. Clear the two reasons that end a call. Any other stays, so that a repeated empty call writes nothing.
   DELETE FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone');
-  INSERT INTO __alkstore_scan_tenant
-  SELECT NEW.queue, name, step, total_changes() + 10000, NEW.now FROM (
-    WITH RECURSIVE due(name, step) AS (
-      SELECT coalesce(scanned, NEW.queue || '/tenant='), scanned IS NULL FROM (SELECT 1) LEFT JOIN __alkstore_turn ON queue = NEW.queue
-      WHERE NEW.n > 0 AND (scanned IS NOT NULL OR scanned_at IS NOT NEW.now)
-      UNION ALL
-      SELECT (SELECT min(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND queue > name), step + 1
-      FROM due WHERE name < NEW.bound AND step < 1000)
-    SELECT * FROM due)
-  WHERE name < NEW.bound AND (step IN (0, 50, 1000) OR EXISTS (
-    SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = name AND ready = 0 AND due_at <= NEW.now))
-  ORDER BY step;
 
-  INSERT INTO __alkstore_find_turns
-  SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound, NEW.now, value
+  -- 2. Add the tenants with due jobs to the ring.
+  INSERT INTO __alkstore_scan_tenants(queue, bound, now) SELECT NEW.queue, NEW.bound, NEW.now WHERE NEW.n > 0;
+
+  -- 3. Make max_passes passes, because a trigger cannot loop. Those that are not needed do nothing.
+  INSERT INTO __alkstore_claim_pass(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now, pass)
+  SELECT
+    NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound, NEW.now, value
   FROM json_each('[0, 1, 2, 3, 4, 5, 6, 7]');
 
-  INSERT INTO __alkstore_claimed(job_id) SELECT job_id FROM __alkstore_gathered WHERE job_id IS NOT NULL ORDER BY position;
+  -- 4. Return the jobs, and explain a short result.
+  INSERT INTO __alkstore_claimed(job_id)
+  SELECT job_id FROM __alkstore_gathered WHERE job_id IS NOT NULL ORDER BY position;
   INSERT INTO __alkstore_set_claim_stop
   SELECT CASE
-    WHEN count(job_id) >= NEW.n OR count(job_id) = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
-    WHEN count(*) - count(job_id) = 8 THEN 'more'
+    WHEN count(job_id) >= NEW.n THEN NULL
+    WHEN count(job_id) = 1 AND (SELECT alone FROM alkstore_claimed_brief) THEN NULL
+    WHEN count(*) - count(job_id) = 8 /* max_passes */ THEN 'more'  -- every pass has left its marker
     ELSE (SELECT reason FROM __alkstore_claim_stop) END
   FROM __alkstore_gathered;
   DELETE FROM __alkstore_gathered WHERE position > 0;
 END;
 
--- Each row of `ring` has the state of one queue and the name of the next. Jobs that are prefetched in large numbers are short, and
--- cost less in longer turns, unless one of these could use up a shared limit. `most` is the number of turns.
-CREATE VIEW IF NOT EXISTS __alkstore_find_turns(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now, pass) AS
+-- A pass runs if jobs are missing, every earlier pass has left its marker, and no job has ended the call.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_pass(
+  queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now, pass) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_find_turns_call INSTEAD OF INSERT ON __alkstore_find_turns
+CREATE TRIGGER IF NOT EXISTS __alkstore_claim_pass_call INSTEAD OF INSERT ON __alkstore_claim_pass
 WHEN (SELECT count(job_id) < NEW.n AND count(*) - count(job_id) = NEW.pass FROM __alkstore_gathered)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
 BEGIN
-  INSERT INTO __alkstore_claim_shares
-  SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, * FROM (
-    WITH RECURSIVE start AS MATERIALIZED (
-      SELECT *, min((wanted - 1) / iif(NEW.n - NEW.capacity >= 32 AND jobs IS NULL, (NEW.n - NEW.capacity) / 4, 1) + 1, wanted) AS most FROM (
-        SELECT min(NEW.n - (SELECT count(job_id) FROM __alkstore_gathered), coalesce(jobs, NEW.n)) AS wanted, jobs,
-          coalesce(served, NEW.queue) AS origin, goal IS NULL AND searched_at IS NEW.now AS has_searched, recent
-        FROM (SELECT (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS jobs) LEFT JOIN __alkstore_turn ON queue = NEW.queue)
-    ), ring(name, state, next, found, step, laps) AS (
-      SELECT NULL, 0, origin, 0, -1, 0 FROM start
+  INSERT INTO __alkstore_find_turns(
+    queue, worker_id, capacity, idle, keys_may_wait, shared, bound, wanted, turns, origin, has_searched, recent)
+  SELECT
+    NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.bound,
+    wanted,
+    iif(wanted > 0, (wanted - 1) / turn_size + 1, 0),
+    coalesce(served, NEW.queue),
+    goal IS NULL AND searched_at IS NEW.now,  -- a search has been completed in this second
+    coalesce(recent, '[]')
+  FROM (
+    SELECT
+      min(missing, coalesce(allowance, missing)) AS wanted,
+      -- Jobs that are prefetched in large numbers are short, and cost less in longer turns. Under a shared limit,
+      -- one long turn could use it all.
+      iif(prefetch >= 32 /* large_prefetch */ AND allowance IS NULL, prefetch / 4, 1) AS turn_size
+    FROM (
+      SELECT
+        NEW.n - count(job_id) AS missing,
+        NEW.n - NEW.capacity AS prefetch,
+        (SELECT jobs FROM __alkstore_allowance WHERE queue = NEW.shared) AS allowance
+      FROM __alkstore_gathered))
+  LEFT JOIN __alkstore_turn ON queue = NEW.queue;
+END;
+
+-- Follows the ring from the queue after `origin`, until it has found `turns` open queues, has passed max_passed
+-- others, or is back at `origin`. Each row of `ring` is a visit to one queue:
+--   state          As in __alkstore_turn_state. The first two rows only lead past `origin`, and have the state `start`.
+--   next           The queue of the next visit.
+--   found, passed  The number of earlier visits to open queues, and to other queues.
+--   laps           How often the walk has reached the base queue, which is the end of the ring.
+CREATE VIEW IF NOT EXISTS __alkstore_find_turns(
+  queue, worker_id, capacity, idle, keys_may_wait, shared, bound, wanted, turns, origin, has_searched, recent) AS
+SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_find_turns_call INSTEAD OF INSERT ON __alkstore_find_turns
+BEGIN
+  INSERT INTO __alkstore_claim_shares(
+    queue, worker_id, capacity, idle, keys_may_wait, shared, wanted, turns, names, is_held, gave_up_at, recent)
+  SELECT
+    NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, NEW.wanted, NEW.turns,
+    names, is_held, gave_up_at,
+    iif(NEW.has_searched OR gave_up_at IS NOT NULL, NEW.recent, NULL)
+  FROM (
+    WITH RECURSIVE ring(name, state, next, found, passed, laps) AS (
+      SELECT NULL, 'start', NEW.origin, 0, 0, 0 WHERE NEW.turns > 0 AND NOT NEW.has_searched
       UNION ALL
       SELECT
         next,
-        iif(step < 0 OR next = NEW.queue || '/tenant=__alkstore_notices', 0, (SELECT state FROM __alkstore_turn_state WHERE queues = json_array(next))),
-        coalesce((
-          SELECT max(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-          WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < iif(next = NEW.queue, NEW.bound, next)), NEW.queue),
-        found + (state = 1), step + 1, laps + (next = NEW.queue)
-      FROM ring, start
-      WHERE found + (state = 1) < most AND step - found - (state = 1) < 200 AND laps + (next < origin) < 2 AND NOT has_searched)
-    SELECT NEW.shared, wanted, most, json_group_array(name) FILTER (WHERE state = 1), min(state) < 0,
-      max(name) FILTER (WHERE step - found - (state = 1) = 200), iif(has_searched OR sum(state < 1) > 201, coalesce(recent, '[]'), NULL)
-    FROM (SELECT * FROM ring, start ORDER BY step));
+        CASE
+          WHEN name IS NULL THEN 'start'
+          WHEN next = NEW.queue || '/tenant=__alkstore_notices' THEN 'closed'
+          ELSE (SELECT state FROM __alkstore_turn_state WHERE queues = json_array(next)) END,
+        coalesce(
+          (SELECT max(queue) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+           WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < iif(next = NEW.queue, NEW.bound, next)),
+          NEW.queue),
+        iif(state = 'open', found + 1, found),
+        iif(state IN ('closed', 'held'), passed + 1, passed),
+        iif(next = NEW.queue, laps + 1, laps)
+      FROM ring
+      WHERE iif(state = 'open', found + 1 < NEW.turns, passed + 1 < 200 /* max_passed */)
+        AND (laps = 0 OR laps = 1 AND next >= NEW.origin))
+    SELECT
+      json_group_array(name) FILTER (WHERE state = 'open') AS names,
+      count(*) FILTER (WHERE state = 'held') > 0 AS is_held,
+      max(name) FILTER (WHERE state <> 'open' AND passed + 1 = 200 /* max_passed */) AS gave_up_at
+    FROM (SELECT name, state, passed FROM ring ORDER BY found));
 END;
 
--- `last` is where the call has given up on the ring. `recent` is set if the queues that the search has found get turns too.
-CREATE VIEW IF NOT EXISTS __alkstore_claim_shares(queue, worker_id, capacity, idle, keys_may_wait, shared, wanted, most, names, is_held, last, recent) AS
+-- `names` has the open queues from the ring. If the pass has given up on the ring or has skipped it, `recent` is set,
+-- and its queues get the remaining turns.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_shares(
+  queue, worker_id, capacity, idle, keys_may_wait, shared, wanted, turns, names, is_held, gave_up_at, recent) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_shares_call INSTEAD OF INSERT ON __alkstore_claim_shares
 BEGIN
-  -- Giving up starts a search, unless one is under way.
-  INSERT INTO __alkstore_turn(queue, served, goal, searched_at)
-  SELECT NEW.queue, NEW.queue, NEW.queue, (SELECT now FROM __alkstore_clock) WHERE NEW.last IS NOT NULL
-  ON CONFLICT DO UPDATE SET goal = served, searched_at = excluded.searched_at WHERE goal IS NULL;
-  -- The position must not pass an open queue before its turn, because the call may end first.
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, iif(NEW.names = '[]', NEW.last, NULL));
-  -- This reason stays if no queue is open.
+  -- 1. After giving up, leave a search to later calls.
+  INSERT INTO __alkstore_start_search(queue, gave_up_at, has_found)
+  VALUES (NEW.queue, NEW.gave_up_at, NEW.names <> '[]');
+
+  -- 2. Set the reason that stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
     WHEN NEW.wanted <= 0 THEN 'shared_limit'
-    WHEN (SELECT coalesce(scanned, goal || NEW.last) FROM __alkstore_turn WHERE queue = NEW.queue) IS NOT NULL THEN 'more'
+    WHEN (
+      SELECT scanned IS NOT NULL OR goal IS NOT NULL AND NEW.gave_up_at IS NOT NULL  -- an unfinished scan or search
+      FROM __alkstore_turn WHERE queue = NEW.queue) THEN 'more'
     WHEN NEW.is_held OR NEW.recent IS NOT NULL THEN 'limit' END);
-  -- With fewer queues than turns, the shares are those of several laps, which end at the last queue with a larger share.
-  INSERT INTO __alkstore_claim_share
-  SELECT NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared, value, key, NEW.wanted / k + (key < NEW.wanted % k),
-    k = NEW.most OR key <= (NEW.wanted - 1) % k, NEW.recent IS NOT NULL,
+
+  -- 3. Claim even shares, of which the first `larger` have one more job. With fewer queues than turns, the shares are
+  -- those of several laps, which end at the last larger share.
+  INSERT INTO __alkstore_claim_share(
+    queue, worker_id, capacity, idle, keys_may_wait, shared, name, n, is_first, ends_turn, uses_recent, moves_to)
+  SELECT
+    NEW.queue, NEW.worker_id, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.shared,
+    name,
+    iif(place <= larger, share + 1, share),
+    place = 1,
+    ends_turn,
+    NEW.recent IS NOT NULL,
+    -- The queues from `recent` come after those from the ring, and do not move the position.
     CASE
-      WHEN NEW.recent IS NULL THEN iif(k = NEW.most OR key <= (NEW.wanted - 1) % k, value, NULL)
-      WHEN key + 1 < json_array_length(NEW.names) THEN value
-      WHEN key + 1 = json_array_length(NEW.names) THEN NEW.last
-    END
+      WHEN NEW.recent IS NULL THEN iif(ends_turn, name, NULL)
+      WHEN place < json_array_length(NEW.names) THEN name
+      WHEN place = json_array_length(NEW.names) THEN NEW.gave_up_at END
   FROM (
-    SELECT json_group_array(value) AS names, count(*) AS k FROM (
-      SELECT value FROM json_each(NEW.names)
-      UNION ALL
-      SELECT name FROM __alkstore_turn_state WHERE queues = NEW.recent AND state = 1 AND NOT instr(NEW.names, json_quote(name))
-      LIMIT max(NEW.most, 0))), json_each(names);
+    SELECT value AS name, key + 1 AS place, share, larger, queues = NEW.turns OR larger = 0 OR key < larger AS ends_turn
+    FROM (
+      SELECT
+        json_group_array(value) AS names,
+        count(*) AS queues,
+        NEW.wanted / count(*) AS share,
+        NEW.wanted % count(*) AS larger
+      FROM (
+        SELECT value FROM json_each(NEW.names)
+        UNION ALL
+        SELECT name FROM __alkstore_turn_state
+        WHERE queues = NEW.recent AND state = 'open' AND NOT instr(NEW.names, json_quote(name))
+        LIMIT NEW.turns)),
+      json_each(names));
 END;
 
-CREATE VIEW IF NOT EXISTS __alkstore_claim_share(queue, worker_id, capacity, idle, keys_may_wait, shared, name, i, n, ends_turn, uses_recent, moves_to) AS
+-- Claims up to `n` jobs from the queue `name`, unless a job has ended the call. turns.sql explains the last three
+-- arguments.
+CREATE VIEW IF NOT EXISTS __alkstore_claim_share(
+  queue, worker_id, capacity, idle, keys_may_wait, shared, name, n, is_first, ends_turn, uses_recent, moves_to) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_share_call INSTEAD OF INSERT ON __alkstore_claim_share
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
 BEGIN
-  INSERT INTO __alkstore_inherit_limit VALUES (NEW.name, 1);
-  -- Only a rate keeps limited jobs within the capacity.
-  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, capacity, idle, keys_may_wait, shared, room)
-  SELECT NEW.name, NEW.worker_id, NEW.n, max(0, NEW.capacity - count(job_id)), NEW.idle AND count(job_id) = 0, NEW.keys_may_wait,
-    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared),
+  -- 1. Claim with the capacity that the earlier shares have left.
+  INSERT INTO __alkstore_inherit_limit(queue, n) VALUES (NEW.name, 1);
+  INSERT INTO __alkstore_offer_allowed(queue, worker_id, n, keys_may_wait, capacity, idle, shared, room)
+  SELECT
+    NEW.name, NEW.worker_id, NEW.n, NEW.keys_may_wait,
+    max(0, NEW.capacity - count(job_id)),
+    NEW.idle AND count(job_id) = 0,
+    (SELECT NEW.n FROM __alkstore_queue_limit WHERE queue = NEW.shared),  -- the pass is within the shared allowance
+    -- Only a rate keeps limited jobs within the capacity.
     iif(
-      coalesce((SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.name), (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared)),
-      max(0, NEW.capacity - count(job_id)), NEW.n)
+      (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.name) IS NOT NULL
+        OR (SELECT rate FROM __alkstore_queue_limit WHERE queue = NEW.shared) IS NOT NULL,
+      max(0, NEW.capacity - count(job_id)),
+      NEW.n)
   FROM __alkstore_gathered;
-  -- A queue whose first job does not fit keeps its turn.
-  SELECT RAISE(IGNORE) FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone') AND NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
+
+  -- 2. A queue whose first job does not fit keeps its turn. A job that runs alone ends the call.
+  SELECT RAISE(IGNORE) FROM __alkstore_claim_stop
+  WHERE reason IN ('capacity', 'alone') AND NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_set_claim_stop SELECT 'alone' FROM alkstore_claimed_brief WHERE NEW.idle AND alone;
-  INSERT INTO __alkstore_gathered(job_id) SELECT NULL WHERE NEW.i = 0;
+
+  -- 3. Put the jobs aside, after the marker of the pass.
+  INSERT INTO __alkstore_gathered(job_id) SELECT NULL WHERE NEW.is_first;
   INSERT INTO __alkstore_gathered(job_id) SELECT job_id FROM __alkstore_claimed ORDER BY position;
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  UPDATE __alkstore_turn SET
-    recent = json_insert((SELECT json_group_array(value) FROM json_each(recent) WHERE value <> NEW.name), '$[#]', NEW.name)
-  WHERE queue = NEW.queue AND (NEW.uses_recent OR goal IS NOT NULL) AND (NEW.ends_turn OR NOT instr(recent, json_quote(NEW.name)));
-  UPDATE __alkstore_turn SET recent = '[]', goal = NULL, searched_at = NULL WHERE queue = NEW.queue AND json_array_length(recent) > 64;
-  INSERT INTO __alkstore_move_turn VALUES (NEW.queue, NEW.moves_to);
+
+  -- 4. Record the turn.
+  INSERT INTO __alkstore_remember_turn(queue, name, ends_turn, uses_recent)
+  VALUES (NEW.queue, NEW.name, NEW.ends_turn, NEW.uses_recent);
+  INSERT INTO __alkstore_move_turn(queue, name) VALUES (NEW.queue, NEW.moves_to);
 END;
 
 
@@ -7143,49 +7320,50 @@ FROM json_each(
   "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options", "__alkstore_check_outcome",
   "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
   "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
-  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_share", "__alkstore_claim_shares",
-  "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock", "__alkstore_count_deleted",
-  "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_key", "__alkstore_delete_receipt",
-  "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches",
-  "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_failing",
-  "__alkstore_doctor_history", "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs",
-  "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child", "__alkstore_end_status",
-  "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting",
-  "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_find_turns", "__alkstore_fire",
-  "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_batch",
-  "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status", "__alkstore_free_task_name",
-  "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
-  "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
-  "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key",
-  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
-  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
-  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity",
-  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
-  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
-  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
-  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
-  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite",
-  "__alkstore_sample_backlog", "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status",
-  "__alkstore_scan_tenant", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_pass", "__alkstore_claim_share",
+  "__alkstore_claim_shares", "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock",
+  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_key",
+  "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
+  "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined",
+  "__alkstore_doctor_failing", "__alkstore_doctor_history", "__alkstore_doctor_job_groups",
+  "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child",
+  "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job",
+  "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_find_turns",
+  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
+  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
+  "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
+  "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
+  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period",
+  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
+  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
+  "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
+  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
+  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
   "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-  "__alkstore_start_deleting", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
-  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
-  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
-  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
-  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
-  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
-  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
-  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
-  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
-  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_sweep_expired",
+  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state",
+  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
+  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
+  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
+  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
+  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
+  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
+  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
+  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
+  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
+  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
+  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims",
+  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
   "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
   "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
   "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
@@ -7212,11 +7390,11 @@ FROM json_each(
   "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused",
   "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call", "__alkstore_claim_check",
   "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
-  "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_share_call",
-  "__alkstore_claim_shares_call", "__alkstore_claim_turns_call", "__alkstore_claim_with_capacity_check",
-  "__alkstore_claim_with_key_prefetch_check", "__alkstore_consumers_delete_refused",
-  "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused", "__alkstore_count_deleted_call",
-  "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
+  "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_pass_call",
+  "__alkstore_claim_share_call", "__alkstore_claim_shares_call", "__alkstore_claim_turns_call",
+  "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
+  "__alkstore_consumers_delete_refused", "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused",
+  "__alkstore_count_deleted_call", "__alkstore_dead_job_details_delete_refused", "__alkstore_dead_jobs_delete_refused",
   "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
   "__alkstore_delete_key_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
   "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
@@ -7247,12 +7425,13 @@ FROM json_each(
   "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
   "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
   "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
-  "__alkstore_release_lock_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
-  "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
-  "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call",
-  "__alkstore_rewind_call", "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
-  "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
-  "__alkstore_scan_tenant_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
+  "__alkstore_release_lock_call", "__alkstore_remember_turn_call", "__alkstore_renew_lock_call",
+  "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
+  "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
+  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_rewrite_call",
+  "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call",
+  "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_scan_tenant_call",
+  "__alkstore_scan_tenants_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
   "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
   "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused", "__alkstore_send_notice_call",
   "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
@@ -7262,11 +7441,11 @@ FROM json_each(
   "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry",
   "__alkstore_shared_limits_delete_refused", "__alkstore_shared_limits_insert_refused",
   "__alkstore_shared_limits_update_refused", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
-  "__alkstore_store_limit_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
-  "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call",
-  "__alkstore_take_over_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
-  "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
-  "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+  "__alkstore_start_search_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
+  "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
+  "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
+  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name
