@@ -24,6 +24,7 @@ session worker
 step wbegin     { BEGIN; }
 step add        { SELECT alkstore.add_children('p', 2, 'c', ARRAY[alkstore.enqueue('c', '0')]); }
 step ack3       { SELECT alkstore.ack('c', 3, 1); }
+step mark2      { SELECT * FROM alkstore.cancel_batch('p', 2, 0); }
 step wcommit    { COMMIT; }
 
 # add_children waits for the step, and fails if it commits.
@@ -33,3 +34,5 @@ permutation begin cancel_one add rollback jobs
 permutation wbegin add cancel_one wcommit add cancel jobs
 # The ack of an ordinary child does not wait.
 permutation begin cancel_one ack3 commit cancel
+# A nested batch that another cancel has locked is left for the next step, and so is its parent.
+permutation wbegin mark2 cancel jobs wcommit cancel jobs

@@ -1,6 +1,6 @@
 -- The counts and state of a batch, and finding the parent of a job. Parents are in queue p and children in queue c.
 BEGIN;
-SELECT plan(17);
+SELECT plan(18);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -254,6 +254,13 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT alkstore.enqueue('p', '5', unique_key => 'k');
 SELECT pg_temp.expect($$ SELECT job_id, unique_key FROM alkstore.jobs WHERE queue = 'p' $$, '1|k');
 SELECT pg_temp.verdict('[unique-key] a waiting parent still deduplicates after claims have skipped it');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue_batch('p', '[1, 2]');
+SELECT count(alkstore.add_children('p', 1 + n % 2, 'c', ARRAY[alkstore.enqueue('c', '0')])) FROM generate_series(1, 250) n;
+SELECT pg_temp.expect($$ SELECT job_id, total, remaining FROM alkstore.batches ORDER BY 1 $$, '1|125|125', '2|125|125');
+SELECT pg_temp.expect($$ SELECT max(added) <= 100, count(*) <= 8 FROM alkstore._batch_tally $$, 'true|true');
+SELECT pg_temp.verdict('[batches] PostgreSQL: many additions in one transaction are all counted, in a few rows');
 
 SELECT * FROM finish();
 ROLLBACK;
