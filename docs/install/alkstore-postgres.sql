@@ -90,48 +90,50 @@ BEGIN
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job, _write_limit,
           _write_schedule}'::pg_catalog.name[]),
         ('function', '{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit,
-          _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_sequence, _advance_stream_sequences,
-          _allowance, _alone, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin, _bury, _bury_exhausted,
-          _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel, _charge_limits, _charge_shares, _check_batch,
-          _check_calendar, _check_count, _check_dump, _check_durations, _check_histogram, _check_limit, _check_name,
-          _check_offset, _check_option, _check_options, _check_payload, _check_public_name, _check_request, _check_serial,
-          _check_tasks, _check_ttl, _check_value, _choose, _claim, _claim, _claim_shares, _claim_turns, _count_backlog, _cut,
-          _deal_shares, _decline, _delete_attempts, _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs,
-          _doctor_sequences, _drop_spent, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns,
-          _ends_call, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings,
-          _erase_window, _extended_until, _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed, _forget_children,
-          _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
-          _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead,
-          _is_of_tenant, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
-          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
-          _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_scope, _max_passed,
-          _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn, _needs_choice, _needs_write,
-          _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_status,
-          _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _pick, _pick_after_mark, _pick_from_mark,
-          _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares, _pick_slowly, _pick_with_due, _pin_shard,
-          _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
-          _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
-          _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write,
-          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
-          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
-          _save_rotation, _save_schedule, _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name,
-          _short_scan, _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations,
-          _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children,
-          _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed,
-          _wake_key, _wake_requested, _wake_tenant, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
-          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
-          active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
-          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
-          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_job,
-          get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
-          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
-          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
-          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
-          publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock, replace_job,
-          reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule,
-          set_dead_notice, set_history, set_limit, set_notify_default, set_payload_limit, set_progress, set_result,
-          set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run,
-          trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence,
+          _advance_stream_sequences, _allowance, _alone, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin,
+          _begin_cancel, _bury, _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel,
+          _charge_limits, _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations,
+          _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload,
+          _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _choose_runs,
+          _claim, _claim, _claim_shares, _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delete_attempts,
+          _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent,
+          _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed,
+          _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until,
+          _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children, _give_up_on_ring,
+          _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child, _has_pauses,
+          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead, _is_of_tenant,
+          _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _lane_key,
+          _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_to_end,
+          _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope,
+          _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn,
+          _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch,
+          _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _pick,
+          _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares,
+          _pick_slowly, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants,
+          _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
+          _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
+          _record_lapses, _record_skips, _refuse_name, _refuse_write, _rejoin, _rejoin_batches, _release, _release_lock,
+          _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms,
+          _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_tenants, _send_notices,
+          _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _start_rotation, _stop_row,
+          _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired,
+          _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants,
+          _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches,
+          _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule,
+          ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants, add_children, cancel, cancel_batch,
+          check_in, check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch,
+          debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
+          fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent, get_status, grant_application,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
+          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
+          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
+          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
+          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
+          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default,
+          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
+          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
+          wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -6340,39 +6342,28 @@ BEGIN
   END IF;
 END $$;
 
-CREATE OR REPLACE FUNCTION @alkstore@.cancel_batch(queue text, job_id bigint, n bigint DEFAULT 1000, OUT cancelled bigint, OUT done boolean)
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
--- ack_batch explains these settings. enable_sort = off makes the queries read their index in order and stop at their limit.
-SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
+-- Locks and marks the batch `root`. If the job is missing, locked or not a parent, `is_marked` is false, and the other
+-- two values are the result of cancel_batch. A job that is not a parent is cancelled here.
+CREATE OR REPLACE FUNCTION @alkstore@._begin_cancel(
+  queue text, root bigint, n bigint, OUT is_marked boolean, OUT cancelled bigint, OUT done boolean)
+LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  root bigint := job_id;
   batch record;
   is_parent boolean;
-  here bigint;  -- the batch that the walk is in
-  passed bigint;  -- the last of its nested batches that the walk has left; they are visited from the highest ID down
-  blocked bigint;  -- the deepest batch on the path in which this pass has left a nested batch unfinished
-  phase text;
-  was_marked boolean;
-  next_id bigint;
-  moves bigint;
-  row_budget bigint;
-  emptied record;
-  searched record;
-  has_searched boolean := false;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
-  n := coalesce(@alkstore@._check_option('n', n, 0), 1000);
+  is_marked := false;
   cancelled := 0::bigint;
-  done := false;
   SELECT b.queue, b.marked_at INTO batch FROM @alkstore@._batch b WHERE b.job_id = root;
   IF batch.queue IS DISTINCT FROM queue THEN
-    SELECT j.gated INTO is_parent FROM @alkstore@._job j WHERE j.id = root AND j.queue = cancel_batch.queue FOR UPDATE;
+    SELECT j.gated IS NOT NULL INTO is_parent FROM @alkstore@._job j
+    WHERE j.id = root AND j.queue = _begin_cancel.queue
+    FOR UPDATE;
     IF NOT FOUND THEN
       done := true;
       RETURN;
-    ELSIF is_parent IS NULL THEN
-      cancelled := @alkstore@._cancel_unlocked(ARRAY[root], n, false);
+    ELSIF NOT is_parent THEN
+      cancelled := @alkstore@._cancel_unlocked(ARRAY[root], n, parents => false);
       done := cancelled = 1;
       RETURN;
     END IF;
@@ -6380,86 +6371,160 @@ BEGIN
   ELSIF batch.marked_at IS NULL THEN
     PERFORM FROM @alkstore@._job j WHERE j.id = root FOR KEY SHARE;
   END IF;
-  IF NOT @alkstore@._mark_batch(root, true) THEN
+  is_marked := @alkstore@._mark_batch(root, may_mark => true);
+  IF NOT is_marked THEN
     PERFORM FROM @alkstore@._batch b WHERE b.job_id = root;
     done := NOT FOUND;
-    RETURN;
-  ELSIF n = 0 THEN
-    PERFORM FROM @alkstore@._batch b WHERE b.parent_id = root ORDER BY -b.job_id LIMIT 1;
-    emptied := @alkstore@._empty_batch(root, FOUND, 0, 0);  -- a dead parent may have nothing to cancel
-    done := emptied.done;
-    RETURN;
   END IF;
+END $$;
 
+-- Finds the batch in `parent` with the highest ID below `passed`, and marks it unless it is locked elsewhere.
+-- `id` is NULL if there is none.
+CREATE OR REPLACE FUNCTION @alkstore@._mark_next_nested(
+  parent bigint, passed bigint, OUT id bigint, OUT was_marked boolean, OUT may_enter boolean)
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  SELECT b.job_id, b.marked_at IS NOT NULL INTO id, was_marked FROM @alkstore@._batch b
+  WHERE b.parent_id = parent AND -b.job_id > -coalesce(passed, 9223372036854775807)
+  ORDER BY -b.job_id
+  LIMIT 1;
+  IF NOT FOUND THEN
+    RETURN;
+  ELSIF NOT was_marked THEN
+    -- add_children cannot see the mark until this call commits, so this lock makes it wait. Otherwise children that
+    -- keep nesting batches would stay ahead of every pass. If the parent is already locked, the next pass finds any
+    -- additions.
+    PERFORM FROM @alkstore@._job j WHERE j.id = _mark_next_nested.id FOR UPDATE SKIP LOCKED;
+  END IF;
+  may_enter := @alkstore@._mark_batch(id, may_mark => true);
+END $$;
+
+-- Continues the walk through the marked batch `root` from its saved position, and cancels up to n jobs.
+CREATE OR REPLACE FUNCTION @alkstore@._walk_batches(root bigint, n bigint, OUT cancelled bigint, OUT done boolean)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  highest_id CONSTANT bigint := 9223372036854775807;
+  search_width CONSTANT bigint := 10 * greatest(n, 100);
+  move_budget bigint := 6 * n + 100;
+  row_budget bigint := 50 * greatest(n, 1000);
+  here bigint;  -- the batch that the walk is in, or NULL before a pass
+  passed bigint;  -- the last of its nested batches that the walk has left
+  blocked bigint;  -- the deepest batch on the path in which this pass has left a nested batch unfinished
+  phase text;
+  nested record;
+  outer_batch bigint;
+  emptied record;
+  searched record;
+  has_searched boolean := false;
+BEGIN
+  cancelled := 0::bigint;
+  done := false;
   SELECT b.resume_in, b.resume_after, b.resume_blocked, b.resume_phase INTO here, passed, blocked, phase
   FROM @alkstore@._batch b WHERE b.job_id = root;
-  moves := 6 * n + 100;
-  row_budget := 50 * greatest(n, 1000);
-  WHILE moves > 0 LOOP
-    moves := moves - 1;
-    IF phase = 'serial' THEN  -- `passed` holds the position of the search
+  WHILE move_budget > 0 LOOP
+    move_budget := move_budget - 1;
+
+    -- 1. Continue any search for serial jobs, once in each call. In this phase, `passed` is the position of the search.
+    IF phase = 'serial' THEN
       EXIT WHEN has_searched;
       has_searched := true;
-      searched := @alkstore@._cancel_serial(root, n - cancelled, 10 * greatest(n, 100), passed);
+      searched := @alkstore@._cancel_serial(root, n - cancelled, search_width, passed);
       cancelled := cancelled + searched.cancelled;
       passed := searched.next_id;
       EXIT WHEN passed IS NOT NULL;
       phase := 'deleting';
     END IF;
-    -- A pass starts at the root. It starts again if another call has deleted, revived or locked a batch on the path.
-    IF here IS NULL OR here < root OR here > root AND NOT @alkstore@._mark_batch(here, false) THEN
+
+    -- 2. Start a pass at the root. Start again if another call has deleted, revived or locked a batch on the path.
+    IF here IS NULL OR here < root OR here > root AND NOT @alkstore@._mark_batch(here, may_mark => false) THEN
       here := root;
       passed := NULL;
       blocked := NULL;
     END IF;
-    SELECT b.job_id, b.marked_at IS NOT NULL INTO next_id, was_marked FROM @alkstore@._batch b
-    WHERE b.parent_id = here AND -b.job_id > -coalesce(passed, 9223372036854775807)
-    ORDER BY -b.job_id
-    LIMIT 1;
-    IF next_id IS NOT NULL THEN
-      IF NOT was_marked THEN
-        -- add_children cannot see the mark until this step commits, so this lock makes it wait. Otherwise children that keep
-        -- nesting batches would stay ahead of every pass. If the parent is already locked, the next pass finds any additions.
-        PERFORM FROM @alkstore@._job j WHERE j.id = next_id FOR UPDATE SKIP LOCKED;
-      END IF;
-      IF @alkstore@._mark_batch(next_id, true) THEN
-        phase := CASE WHEN was_marked THEN phase ELSE 'marking' END;
-        here := next_id;
-        passed := NULL;
-      ELSE
-        passed := next_id;
-        blocked := here;
-      END IF;
+
+    -- 3. Move down to a batch whose nested batches have all been visited.
+    nested := @alkstore@._mark_next_nested(here, passed);
+    IF nested.may_enter THEN
+      phase := CASE WHEN nested.was_marked THEN phase ELSE 'marking' END;
+      here := nested.id;
+      passed := NULL;
+      CONTINUE;
+    ELSIF nested.id IS NOT NULL THEN
+      passed := nested.id;
+      blocked := here;
       CONTINUE;
     END IF;
-    next_id := (SELECT b.parent_id FROM @alkstore@._batch b WHERE b.job_id = here);
+    outer_batch := (SELECT b.parent_id FROM @alkstore@._batch b WHERE b.job_id = here);
+
+    -- 4. Delete its children, and then its parent.
     IF phase = 'deleting' THEN
       emptied := @alkstore@._empty_batch(here, blocked IS NOT DISTINCT FROM here, n - cancelled, row_budget);
       cancelled := n - emptied.job_budget;
       row_budget := emptied.row_budget;
-      IF emptied.done IS NULL THEN
+      IF emptied.done IS NULL THEN  -- the batch has a serial child
         phase := 'serial';
-        passed := 9223372036854775807;
+        passed := highest_id;
         CONTINUE;
       ELSIF NOT emptied.done THEN
         EXIT WHEN cancelled = n OR row_budget = 0;
-        blocked := next_id;
+        blocked := outer_batch;
       ELSIF here = root THEN
         done := true;
         RETURN;
       END IF;
     END IF;
+
+    -- 5. Move up, or end the pass at the root.
     IF here = root THEN
       here := NULL;
-      EXIT WHEN phase = 'deleting';
+      EXIT WHEN phase = 'deleting';  -- the next call tries the remaining jobs again
       phase := CASE phase WHEN 'marking' THEN 'checking' ELSE 'deleting' END;
     ELSE
       passed := here;
-      here := next_id;
+      here := outer_batch;
     END IF;
   END LOOP;
+
+  -- 6. Save the position for the next call.
   UPDATE @alkstore@._batch b SET resume_in = here, resume_after = passed, resume_blocked = blocked, resume_phase = phase
   WHERE b.job_id = root;
+END $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@.cancel_batch(
+  queue text, job_id bigint, n bigint DEFAULT 1000, OUT cancelled bigint, OUT done boolean)
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+-- ack_batch explains these settings. With enable_sort = off, queries read their index in order and stop at their limit.
+SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off
+SET jit = off
+AS $$
+DECLARE
+  root bigint := job_id;
+  begun record;
+  walked record;
+BEGIN
+  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
+  n := coalesce(@alkstore@._check_option('n', n, 0), 1000);
+
+  -- 1. Mark the batch, so that its parent cannot start and it gains no children.
+  begun := @alkstore@._begin_cancel(queue, root, n);
+  IF NOT begun.is_marked THEN
+    cancelled := begun.cancelled;
+    done := begun.done;
+    RETURN;
+  END IF;
+
+  -- 2. Cancel up to n of its jobs.
+  IF n > 0 THEN
+    walked := @alkstore@._walk_batches(root, n);
+    cancelled := walked.cancelled;
+    done := walked.done;
+  ELSE  -- the call can still be done, because a dead parent may have nothing to cancel
+    cancelled := 0::bigint;
+    PERFORM FROM @alkstore@._batch b WHERE b.parent_id = root ORDER BY -b.job_id LIMIT 1;
+    done := (@alkstore@._empty_batch(root, is_blocked => FOUND, job_budget => 0, row_budget => 0)).done;
+  END IF;
 END $$;
 COMMENT ON FUNCTION @alkstore@.cancel_batch(text, bigint, bigint) IS
 'Cancels the job `job_id` of `queue` and its live children, including nested batches. Repeat the call, in a new
@@ -8024,7 +8089,124 @@ BEGIN
   RETURN CASE WHEN catch_up = 'merge' AND waiting >= 2 THEN NULL ELSE live END;
 END $$;
 
-CREATE OR REPLACE FUNCTION @alkstore@.fire_schedules(name text DEFAULT NULL, n bigint DEFAULT NULL) RETURNS SETOF @alkstore@.fired_schedule
+-- The most jobs that one call enqueues for a schedule. This limits the backlog after an outage.
+CREATE OR REPLACE FUNCTION @alkstore@._max_catch_up() RETURNS int
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT 64 $$;
+
+-- Applies a schedule's pause, expiry and catch_up to its `missed` runs, which end at `last_due`, and records those that
+-- are skipped. It returns:
+--   after    Only the runs after this time get a job.
+--   earlier  The schedule's jobs that are still live, or NULL if job_ids is to stay as it is.
+--   place    The run_at of the new job under catch_up 'latest'. The job takes the place of the cancelled ones in the
+--            claim order, or it would never run behind a long backlog.
+CREATE OR REPLACE FUNCTION @alkstore@._choose_runs(
+  due @alkstore@._schedule, detail @alkstore@._schedule_detail, missed bigint, last_due timestamptz, moment timestamptz,
+  OUT after timestamptz, OUT earlier bigint[], OUT place timestamptz)
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  state @alkstore@._schedule_state%ROWTYPE;
+  reason text := 'expired';
+  skipped record;
+BEGIN
+  INSERT INTO @alkstore@._schedule_state AS t (name, advanced_at) VALUES (due.name, moment)
+  ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET advanced_at = excluded.advanced_at
+  RETURNING t.* INTO state;
+
+  after := greatest(
+    due.next_run_at - interval '1 second',
+    CASE WHEN detail.catch_up <> 'all' THEN last_due - interval '1 second' END,
+    CASE WHEN detail.catch_up IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
+  IF state.paused_at IS NOT NULL THEN
+    reason := 'paused';
+    after := moment;
+  ELSIF detail.catch_up <> 'all' AND last_due > after THEN
+    reason := 'merged';
+    IF detail.catch_up = 'latest' THEN
+      reason := 'replaced';
+      place := least(@alkstore@._cancel_unstarted(due.queue, detail.job_ids, state), last_due);
+    END IF;
+    earlier := @alkstore@._make_way(due.queue, nullif(detail.catch_up, 'latest'), detail.job_ids, moment);
+    IF earlier IS NULL THEN  -- the last run is merged too
+      after := moment;
+    END IF;
+  END IF;
+
+  IF after >= due.next_run_at OR missed > @alkstore@._max_catch_up() THEN
+    skipped := @alkstore@._runs_until(due, after);
+    PERFORM @alkstore@._record_skips(due.name, skipped.runs, skipped.boundary, reason);
+    PERFORM @alkstore@._record_skips(due.name, missed - skipped.runs - @alkstore@._max_catch_up(), last_due, 'over limit');
+  END IF;
+END $$;
+
+-- Enqueues the runs that _choose_runs has chosen, oldest first, and returns the new jobs with their boundaries. The
+-- runs of a calendar (interval_s = 0) are stored, and those of an interval are computed.
+CREATE OR REPLACE FUNCTION @alkstore@._fire_runs(
+  due @alkstore@._schedule, detail @alkstore@._schedule_detail, missed bigint, after timestamptz, place timestamptz,
+  moment timestamptz, OUT ids bigint[], OUT boundaries timestamptz[])
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  first_step bigint := floor(extract(epoch FROM after - due.next_run_at) / nullif(due.interval_s, 0))::bigint + 1;
+  run record;
+  new_id bigint;
+BEGIN
+  ids := '{}';
+  boundaries := '{}';
+  FOR run IN
+    SELECT r.run_at, r.payload FROM @alkstore@._planned_run r
+    WHERE due.interval_s = 0 AND r.name = due.name AND r.run_at > after AND r.run_at <= moment
+    UNION ALL
+    SELECT due.next_run_at + make_interval(secs => due.interval_s * step), NULL
+    FROM generate_series(first_step, least(first_step + @alkstore@._max_catch_up(), missed) - 1) step
+    ORDER BY 1
+    LIMIT @alkstore@._max_catch_up()
+  LOOP
+    -- _fire shortens the expiry by the time between its two timestamps, which an earlier place must not change.
+    new_id := @alkstore@._fire(
+      due, detail, coalesce(place, run.run_at), run.payload,
+      coalesce(place + make_interval(secs => date_part('epoch', moment - run.run_at)), moment));
+    IF new_id IS NULL THEN
+      PERFORM @alkstore@._record_skips(due.name, 1, run.run_at, 'merged');
+    ELSE
+      ids := ids || new_id;
+      boundaries := boundaries || run.run_at;
+    END IF;
+  END LOOP;
+  UPDATE @alkstore@._schedule_state t SET last_run_at = boundaries[cardinality(ids)], last_job_id = ids[cardinality(ids)]
+  WHERE t.name = due.name AND ids <> '{}';
+END $$;
+
+-- Moves a schedule to its first run after `last_due`. Unless `earlier` is NULL, it saves those jobs and the new ones
+-- for the next _choose_runs.
+CREATE OR REPLACE FUNCTION @alkstore@._advance_schedule(
+  due @alkstore@._schedule, last_due timestamptz, earlier bigint[], new_ids bigint[], moment timestamptz)
+RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  is_calendar boolean := due.interval_s = 0;
+  next_due timestamptz;
+BEGIN
+  IF is_calendar THEN
+    DELETE FROM @alkstore@._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
+  END IF;
+  IF is_calendar OR earlier IS NOT NULL THEN
+    UPDATE @alkstore@._schedule_detail d SET
+      fired_until = CASE WHEN is_calendar THEN greatest(d.fired_until, last_due) ELSE d.fired_until END,
+      job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || new_ids END
+    WHERE d.name = due.name;
+  END IF;
+  next_due := CASE
+    WHEN is_calendar THEN @alkstore@._next_planned(due.name)
+    ELSE last_due + make_interval(secs => due.interval_s)
+  END;
+  UPDATE @alkstore@._schedule s SET next_run_at = next_due, last_error = NULL WHERE s.name = due.name;
+END $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@.fire_schedules(name text DEFAULT NULL, n bigint DEFAULT NULL)
+RETURNS SETOF @alkstore@.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
@@ -8032,22 +8214,12 @@ DECLARE
   moment timestamptz := @alkstore@._now();
   due @alkstore@._schedule%ROWTYPE;
   detail @alkstore@._schedule_detail%ROWTYPE;
-  state @alkstore@._schedule_state%ROWTYPE;
-  missed bigint;
-  last_due timestamptz;
-  next_due timestamptz;
-  after timestamptz;
-  earlier bigint[];
-  place timestamptz;
-  reason text;
-  skipped record;
-  run record;
-  new_id bigint;
-  run_times timestamptz[];
-  new_ids bigint[];
-  boundaries bigint := 0::bigint;
-  -- Stop at half of statement_timeout, while there is time to commit. A cancelled call is rolled back, and the next one would
-  -- have even more to do.
+  missed record;
+  chosen record;
+  fired record;
+  total_runs bigint := 0::bigint;
+  -- Stop at half of statement_timeout, while there is time to commit. A cancelled call is rolled back, and the next one
+  -- would have even more to do.
   stop_at timestamptz := statement_timestamp() + nullif(current_setting('statement_timeout')::interval, '0') / 2;
 BEGIN
   n := @alkstore@._check_option('n', n, 1);
@@ -8059,83 +8231,21 @@ BEGIN
     ORDER BY s.next_run_at, s.name
     FOR UPDATE SKIP LOCKED
   LOOP
+    -- 1. Count the runs that are due.
     SELECT * INTO detail FROM @alkstore@._schedule_detail d WHERE d.name = due.name;
-    SELECT u.runs, u.boundary INTO missed, last_due FROM @alkstore@._runs_until(due, moment) u;
-    -- Only boundaries after this time get a job, and only the oldest 64 of them, which limits the backlog after an outage.
-    after := greatest(
-      due.next_run_at - interval '1 second',
-      CASE WHEN detail.catch_up <> 'all' THEN last_due - interval '1 second' END,
-      CASE WHEN detail.catch_up IS NOT NULL THEN moment - make_interval(secs => due.expires_s) END);
+    missed := @alkstore@._runs_until(due, moment);
     BEGIN
-      INSERT INTO @alkstore@._schedule_state AS t (name, advanced_at) VALUES (due.name, moment)
-      ON CONFLICT ON CONSTRAINT _schedule_state_pkey DO UPDATE SET advanced_at = excluded.advanced_at
-      RETURNING t.* INTO state;
-      earlier := NULL;
-      place := NULL;
-      reason := 'expired';
-      IF state.paused_at IS NOT NULL THEN
-        reason := 'paused';
-        after := moment;
-      ELSIF detail.catch_up <> 'all' AND last_due > after THEN
-        reason := 'merged';
-        IF detail.catch_up = 'latest' THEN
-          reason := 'replaced';
-          -- The new job takes the place of the cancelled ones in the claim order, or it would never run behind a long backlog.
-          place := least(@alkstore@._cancel_unstarted(due.queue, detail.job_ids, state), last_due);
-        END IF;
-        earlier := @alkstore@._make_way(due.queue, nullif(detail.catch_up, 'latest'), detail.job_ids, moment);
-        after := CASE WHEN earlier IS NULL THEN moment ELSE after END;
-      END IF;
-      IF after >= due.next_run_at OR missed > 64 THEN
-        SELECT * INTO skipped FROM @alkstore@._runs_until(due, after);
-        PERFORM @alkstore@._record_skips(due.name, skipped.runs, skipped.boundary, reason);
-        PERFORM @alkstore@._record_skips(due.name, missed - skipped.runs - 64, last_due, 'over limit');
-      END IF;
-      run_times := '{}';
-      new_ids := '{}';
-      FOR run IN
-        SELECT r.run_at, r.payload FROM @alkstore@._planned_run r
-        WHERE due.interval_s = 0 AND r.name = due.name AND r.run_at > after AND r.run_at <= moment
-        UNION ALL
-        SELECT due.next_run_at + make_interval(secs => due.interval_s * step), NULL
-        FROM (SELECT floor(extract(epoch FROM after - due.next_run_at) / nullif(due.interval_s, 0))::bigint + 1) first (step_number),
-          generate_series(first.step_number, least(first.step_number + 64, missed) - 1) step
-        ORDER BY 1
-        LIMIT 64
-      LOOP
-        -- _fire shortens the expiry by the time between its two timestamps, which an earlier place must not change.
-        new_id := @alkstore@._fire(
-          due, detail, coalesce(place, run.run_at), run.payload,
-          coalesce(place + make_interval(secs => date_part('epoch', moment - run.run_at)), moment));
-        IF new_id IS NULL THEN
-          PERFORM @alkstore@._record_skips(due.name, 1, run.run_at, 'merged');
-        ELSE
-          run_times := run_times || run.run_at;
-          new_ids := new_ids || new_id;
-        END IF;
-      END LOOP;
-      UPDATE @alkstore@._schedule_state t SET last_run_at = run_times[cardinality(run_times)], last_job_id = new_ids[cardinality(new_ids)]
-      WHERE t.name = due.name AND new_ids <> '{}';
-      IF due.interval_s = 0 THEN
-        DELETE FROM @alkstore@._planned_run r WHERE r.name = due.name AND r.run_at <= moment;
-      END IF;
-      IF due.interval_s = 0 OR earlier IS NOT NULL THEN
-        UPDATE @alkstore@._schedule_detail d SET
-          fired_until = CASE WHEN due.interval_s = 0 THEN greatest(d.fired_until, last_due) ELSE d.fired_until END,
-          job_ids = CASE WHEN earlier IS NULL THEN d.job_ids ELSE earlier || new_ids END
-        WHERE d.name = due.name;
-      END IF;
-      next_due := CASE due.interval_s
-        WHEN 0 THEN @alkstore@._next_planned(due.name)
-        ELSE last_due + make_interval(secs => due.interval_s)
-      END;
-      UPDATE @alkstore@._schedule s SET next_run_at = next_due, last_error = NULL WHERE s.name = due.name;
-      -- Return the jobs only after the update has succeeded. An error rolls the jobs back, but not rows already returned.
+      -- 2. Skip or enqueue each of them, and move on to the next run.
+      chosen := @alkstore@._choose_runs(due, detail, missed.runs, missed.boundary, moment);
+      fired := @alkstore@._fire_runs(due, detail, missed.runs, chosen.after, chosen.place, moment);
+      PERFORM @alkstore@._advance_schedule(due, missed.boundary, chosen.earlier, fired.ids, moment);
+
+      -- 3. Return the jobs. This comes last, because an error rolls the jobs back, but not rows already returned.
       RETURN QUERY
-      SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(new_ids, run_times) f (job_id, boundary);
+      SELECT due.name, due.queue, f.job_id, f.boundary FROM unnest(fired.ids, fired.boundaries) f (job_id, boundary);
       -- Only schedules that have advanced count, so that those which keep failing cannot fill every batch.
-      boundaries := boundaries + least(missed, 64);
-      EXIT WHEN boundaries >= n OR clock_timestamp() > stop_at;
+      total_runs := total_runs + least(missed.runs, @alkstore@._max_catch_up());
+      EXIT WHEN total_runs >= n OR clock_timestamp() > stop_at;
     EXCEPTION
       WHEN serialization_failure OR deadlock_detected THEN
         RAISE;
@@ -13788,7 +13898,7 @@ Errors: AK001 invalid_name.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''webhooks'');';
 
--- run_jobs is a worker that runs inside PostgreSQL. After check_call, it repeats the steps claim, report, run and count_attempt.
+-- run_jobs is a worker that runs inside PostgreSQL. It checks its arguments, and then repeats steps 2 to 7 for each job.
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
 -- sets search_path first and after every COMMIT. Its declarations are resolved before that, so they qualify every name.
@@ -13829,7 +13939,7 @@ DECLARE
 BEGIN
   SET LOCAL search_path = pg_catalog, pg_temp;
 
-  -- A mistake in the call must not use up the jobs' attempts.
+  -- 1. Check the call, because a mistake in it must not use up the jobs' attempts.
   <<check_call>>
   DECLARE
     timeout interval := pg_catalog.current_setting('statement_timeout')::interval;
@@ -13869,6 +13979,7 @@ BEGIN
     is_stopping := cancellation IS NOT NULL OR clock_timestamp() >= stop_at;
     SELECT NULL::bigint AS job_id, NULL::text AS stopped_by INTO job;
 
+    -- 2. Claim one job. If claim_next fails, try the queue and each of its tenants separately.
     <<claim>>
     DECLARE
       name pg_catalog.text;
@@ -13900,16 +14011,19 @@ BEGIN
       END IF;
     END claim;
 
+    -- 3. Check in with the attempts that step 7 has counted: at intervals, when the list is full, and before returning.
     -- A change of `busy` is reported at once, or doctor would see an idle worker beside a backlog.
     <<report>>
     DECLARE
       max_entries CONSTANT int := 256;  -- check_in_tasks takes no more entries
+      max_silence CONSTANT interval := interval '10 seconds';
     BEGIN
       EXIT report WHEN NOT is_stopping AND busy IS NOT DISTINCT FROM reported_busy
-        AND cardinality(attempts) < max_entries AND clock_timestamp() < reported_at + interval '10 seconds';
+        AND cardinality(attempts) < max_entries AND clock_timestamp() < reported_at + max_silence;
       COMMIT;  -- a check-in can wait, and must not hold the claim's locks meanwhile
       SET LOCAL search_path = pg_catalog, pg_temp;
       SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
+      -- Each histogram has 40 buckets, which start at 0, 1, 2, 4, ... ms.
       PERFORM @alkstore@.check_in(
         worker_id, queue, handlers => 1, busy => busy,
         done => (SELECT count(*) FROM unnest(attempts) a WHERE a ->> 'outcome' = 'done'),
@@ -13934,7 +14048,8 @@ BEGIN
       attempts := '{}';
     END report;
 
-    COMMIT;  -- the attempt now counts, even if the handler ends the session
+    -- 4. Commit the claim, so that the attempt counts even if the handler ends the session. With no job, stop or wait.
+    COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
     EXIT WHEN is_stopping;
     IF job.job_id IS NULL THEN
@@ -13945,6 +14060,7 @@ BEGIN
       CONTINUE;
     END IF;
 
+    -- 5. Run the handler and ack the job. An error rolls both back, and the job is retried.
     <<run>>
     DECLARE
       is_acking boolean := false;
@@ -13968,7 +14084,7 @@ BEGIN
         SET LOCAL search_path = pg_catalog, pg_temp;
         outcome := 'done';
       EXCEPTION WHEN OTHERS OR assert_failure OR query_canceled THEN  -- OTHERS does not include these two
-        IF SQLSTATE = '40001' AND is_acking THEN
+        IF SQLSTATE = '40001' AND is_acking THEN  -- serialization_failure, which the outer block handles
           RAISE;
         ELSIF SQLSTATE = '57014' THEN  -- statement_timeout or pg_cancel_backend() must still end the call
           cancellation := SQLERRM;
@@ -13984,6 +14100,7 @@ BEGIN
       outcome := 'released';
     END run;
 
+    -- 6. Commit the outcome. A release needs a new transaction, because the same snapshot would fail again.
     IF outcome = 'released' THEN
       ROLLBACK;
       SET LOCAL search_path = pg_catalog, pg_temp;
@@ -13994,8 +14111,10 @@ BEGIN
     COMMIT;
     SET LOCAL search_path = pg_catalog, pg_temp;
 
+    -- 7. Count the attempt for the next check-in, under the name of its task.
     <<count_attempt>>
     DECLARE
+      -- An unsupported Unicode escape anywhere in the payload makes -> fail, so escapes are disabled for the lookup.
       enabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), 'u');
       disabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), enabled);
       task pg_catalog.json;
