@@ -260,7 +260,7 @@ SELECT alkstore.enqueue_batch('p', '[1, 2]');
 SELECT count(alkstore.add_children('p', 1 + n % 2, 'c', ARRAY[alkstore.enqueue('c', '0')])) FROM generate_series(1, 250) n;
 SELECT pg_temp.expect($$ SELECT job_id, total, remaining FROM alkstore.batches ORDER BY 1 $$, '1|125|125', '2|125|125');
 SELECT pg_temp.expect($$ SELECT max(added) <= 100, count(*) <= 8 FROM alkstore._batch_tally $$, 'true|true');
-SELECT pg_temp.verdict('[batches] PostgreSQL: many additions in one transaction are all counted, in a few rows');
+SELECT pg_temp.verdict('[batches] many additions in one transaction are all counted');
 
 SELECT * FROM finish();
 ROLLBACK;

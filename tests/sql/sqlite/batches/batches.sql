@@ -325,3 +325,13 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('p', '5', 'k');
 SELECT job_id, unique_key FROM alkstore_jobs WHERE queue = 'p';
 --> 1|k
+
+-- [batches] many additions in one transaction are all counted
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('p', '2');
+WITH RECURSIVE series(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM series WHERE n < 250)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', '0' FROM series;
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+SELECT 'p', 1 + job_id % 2, 'c', job_id FROM alkstore_jobs WHERE queue = 'c';
+SELECT job_id, total, remaining FROM alkstore_batches ORDER BY 1;
+--> 1|125|125
+--> 2|125|125
