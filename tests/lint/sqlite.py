@@ -15,6 +15,10 @@ from typing import Any
 import apsw
 
 EVENT = re.compile(r"\bTRIGGER\b.*?\b(INSERT|UPDATE|DELETE)\b", re.IGNORECASE | re.DOTALL)
+VIEW = re.compile(r"CREATE VIEW IF NOT EXISTS (\w+)\s*\(([^)]*)\)")
+POSITIONAL_INSERT = re.compile(r"\bINTO (\w+)\s+(?:VALUES|SELECT|WITH)\b")
+# Each of its many calls starts with the name of the option.
+SELF_EXPLANATORY = {"__alkstore_check_option"}
 
 
 def check(installer: str) -> list[str]:
@@ -51,6 +55,16 @@ def statement(connection: apsw.Connection, kind: str, name: str, table: str, sql
             return f'DELETE FROM "{table}"'
     columns = [row[1] for row in connection.execute(f'PRAGMA table_info("{table}")')]
     return f'UPDATE "{table}" SET ' + ", ".join(f'"{c}" = "{c}"' for c in columns)
+
+
+def check_argument_names(installer: str) -> list[str]:
+    """Return the calls that pass three or more arguments by position."""
+    arguments = dict(VIEW.findall(installer))
+    return [
+        f"an insert into {view} needs the column list ({arguments[view]})"
+        for view in POSITIONAL_INSERT.findall(re.sub("--.*", "", installer))
+        if len(arguments.get(view, "").split(",")) >= 3 and view not in SELF_EXPLANATORY
+    ]
 
 
 def check_upgrades(installer: str, drop_script: str, releases: Mapping[str, str]) -> list[str]:
