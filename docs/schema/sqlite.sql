@@ -877,7 +877,8 @@ BEGIN
   INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
   INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
   VALUES (NEW.unique_key, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
-  INSERT INTO __alkstore_check_options
+  INSERT INTO __alkstore_check_options(
+    delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
   VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
@@ -938,7 +939,7 @@ WHEN EXISTS (
     SELECT 1 FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
     WHERE queue = NEW.queue AND ready = -1 AND expires_at >= NEW.now)
 BEGIN
-  INSERT INTO __alkstore_move
+  INSERT INTO __alkstore_move(id, ready, now)
   SELECT id, ready, NEW.now FROM (
     SELECT id, CASE
         WHEN claim_expires_at < NEW.now AND attempts - released >= max_attempts THEN NULL
@@ -977,16 +978,10 @@ CREATE TABLE __alkstore_claimed (
 
 CREATE VIEW alkstore_claimed AS
 SELECT
-  j.id AS job_id, j.queue, coalesce(j.payload, (SELECT p.payload FROM __alkstore_payload p WHERE p.id = j.id)) AS payload,
-  j.attempts AS attempt, j.claim_expires_at, j.priority, j.max_attempts, j.worker_id, j.claimed_at, j.run_at, j.expires_at,
-  j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
-  (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
-  iif(instr(j.queue, '/tenant=') AND EXISTS (
-      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
-        AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
-    1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
-FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
-ORDER BY c.position;
+  job_id, queue, coalesce(payload, (SELECT payload FROM __alkstore_payload WHERE id = job_id)) AS payload, attempt,
+  claim_expires_at, priority, max_attempts, worker_id, claimed_at, run_at, expires_at, created_at, alone, serial_key,
+  counted_attempt, limited
+FROM alkstore_claimed_brief;
 
 CREATE VIEW alkstore_claimed_brief AS
 SELECT
@@ -1042,7 +1037,7 @@ BEGIN
     due_at = NEW.now + visibility_timeout_s + 1
   WHERE id = NEW.id AND claim_expires_at IS NULL;
   SELECT RAISE(IGNORE) WHERE changes() = 1;
-  INSERT INTO __alkstore_take_over VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_take_over(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
 END;
 
 CREATE VIEW __alkstore_take_over(id, worker_id, now) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -1069,7 +1064,7 @@ WHEN NEW.n > 0 AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue
 BEGIN
   INSERT INTO __alkstore_promote VALUES (NEW.queue, NEW.now);
 
-  INSERT INTO __alkstore_take
+  INSERT INTO __alkstore_take(id, worker_id, now)
   SELECT id, NEW.worker_id, NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
   WHERE queue = NEW.queue AND ready = 1 AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
@@ -1175,7 +1170,7 @@ END;
 CREATE TRIGGER __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
 WHEN NEW.admitted IS NULL AND (instr(NEW.queue, '/tenant=') OR EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue))
 BEGIN
-  INSERT INTO __alkstore_admit_shared VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
+  INSERT INTO __alkstore_admit_shared(queue, worker_id, n, now) VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.now);
 END;
 
 CREATE TABLE __alkstore_receipt (
@@ -1229,7 +1224,7 @@ BEGIN
   INSERT INTO __alkstore_check_request VALUES (NEW.instance, NEW.request);
   INSERT INTO __alkstore_check_option VALUES ('peek', NEW.peek, 0, 1);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_add_receipt
+  INSERT INTO __alkstore_add_receipt(instance, queue, request)
   SELECT NEW.instance, NEW.queue, NEW.request
   WHERE CAST(NEW.peek AS INTEGER) IS NOT 1
     AND NOT EXISTS (
@@ -1347,7 +1342,7 @@ BEGIN
   WHERE instance = NEW.instance AND queue = NEW.queue AND request >= NEW.request;
   INSERT INTO __alkstore_offer(queue, worker_id, n, capacity, idle, keys_may_wait)
   SELECT NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait WHERE NEW.takes_turns IS NULL;
-  INSERT INTO __alkstore_claim_turns
+  INSERT INTO __alkstore_claim_turns(queue, worker_id, n, capacity, idle, keys_may_wait, shared, bound, now)
   SELECT
     NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
     NEW.capacity, NEW.idle, NEW.keys_may_wait,
@@ -1358,7 +1353,7 @@ BEGIN
   SELECT RAISE(IGNORE) WHERE NEW.instance IS NULL OR NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_delete_receipt
   SELECT rowid FROM __alkstore_receipt INDEXED BY __alkstore_receipt_request WHERE instance = NEW.instance AND queue = NEW.queue;
-  INSERT INTO __alkstore_add_receipt VALUES (NEW.instance, NEW.queue, NEW.request);
+  INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 
 CREATE VIEW __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
@@ -1376,7 +1371,7 @@ CREATE TRIGGER __alkstore_claim_fitting_call INSTEAD OF INSERT ON __alkstore_cla
 BEGIN
   INSERT INTO __alkstore_promote VALUES (iif(NEW.n > 0 AND NEW.allowed IS NOT 0, NEW.queue, NULL), NEW.now);
 
-  INSERT INTO __alkstore_take
+  INSERT INTO __alkstore_take(id, worker_id, now)
   SELECT id, NEW.worker_id, NEW.now FROM __alkstore_claimable
   WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
   ORDER BY priority DESC, run_at, id
@@ -1610,7 +1605,7 @@ BEGIN
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
       AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
-  INSERT INTO __alkstore_settle
+  INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
 END;
 
@@ -1957,7 +1952,8 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WH
 
 CREATE TRIGGER __alkstore_debounce_call INSTEAD OF INSERT ON alkstore_debounce
 BEGIN
-  INSERT INTO alkstore_replace_job VALUES (NEW.queue, NEW.unique_key, NEW.payload, coalesce(NEW.delay_s, -1), NEW.max_delay_s);
+  INSERT INTO alkstore_replace_job(queue, unique_key, payload, delay_s, max_delay_s)
+  VALUES (NEW.queue, NEW.unique_key, NEW.payload, coalesce(NEW.delay_s, -1), NEW.max_delay_s);
   SELECT RAISE(ABORT, 'AK003 invalid_option: serial_key must start with debounce=') WHERE NEW.serial_key NOT GLOB 'debounce=*';
   SELECT RAISE(ABORT, 'AK003 invalid_option: a unique_key of over 246 bytes requires the serial_key debounce=<its hexadecimal SHA-256>')
   WHERE NEW.serial_key IS NULL AND length(CAST(NEW.unique_key AS BLOB)) > 246;
@@ -2239,22 +2235,27 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('idempotency_ttl_s', NEW.idempotency_ttl_s, 1, 2147483647);
   SELECT RAISE(ABORT, 'AK003 invalid_option: idempotency_key cannot be combined with unique_key') WHERE NEW.unique_key IS NOT NULL;
   INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
-  INSERT INTO __alkstore_check_keys VALUES (NULL, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
-  INSERT INTO __alkstore_check_options VALUES (
+  INSERT INTO __alkstore_check_keys(unique_key, serial_key, timed)
+  VALUES (NULL, NEW.serial_key, coalesce(NEW.delay_s, NEW.run_at, NEW.expires_s));
+  INSERT INTO __alkstore_check_options(
+    delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
+  VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s);
 
   DELETE FROM __alkstore_enqueued_once WHERE id = 1;
-  INSERT INTO __alkstore_enqueued_once
+  INSERT INTO __alkstore_enqueued_once(id, job_id, added)
   SELECT 1, job_id, 0 FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
     AND prune_at >= (SELECT now FROM __alkstore_clock);
-  INSERT INTO alkstore_enqueue
+  INSERT INTO alkstore_enqueue(
+    job_id, queue, payload, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s,
+    dead_letter_retention_s, outbox, unique_key, serial_key)
   SELECT NULL, NEW.queue, NEW.payload, NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s, NULL, NULL, NEW.serial_key
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_enqueued_once);
-  INSERT INTO __alkstore_enqueued_once VALUES (1, last_insert_rowid(), 1) ON CONFLICT DO NOTHING;
-  INSERT INTO __alkstore_idempotency_key
+  INSERT INTO __alkstore_enqueued_once(id, job_id, added) VALUES (1, last_insert_rowid(), 1) ON CONFLICT DO NOTHING;
+  INSERT INTO __alkstore_idempotency_key(suffix, queue, key, job_id, prune_at)
   SELECT substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')), NEW.queue, NEW.idempotency_key, job_id,
     now + coalesce(NEW.idempotency_ttl_s, 86400)
   FROM __alkstore_enqueued_once, __alkstore_clock WHERE added
@@ -2341,7 +2342,7 @@ BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_name VALUES ('worker_id', NEW.worker_id);
   DELETE FROM __alkstore_claimed WHERE position > 0;
-  INSERT INTO __alkstore_claim_job
+  INSERT INTO __alkstore_claim_job(id, queue, worker_id, now)
   SELECT id, queue, NEW.worker_id, now
   FROM __alkstore_job_2 j NOT INDEXED,
     (SELECT now, substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1) AS base FROM __alkstore_clock)
@@ -2358,7 +2359,7 @@ CREATE TRIGGER __alkstore_claim_job_call INSTEAD OF INSERT ON __alkstore_claim_j
 BEGIN
   INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, 1);
   SELECT RAISE(IGNORE) FROM __alkstore_allowance WHERE queue = NEW.queue AND jobs < 1;
-  INSERT INTO __alkstore_take VALUES (NEW.id, NEW.worker_id, NEW.now);
+  INSERT INTO __alkstore_take(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
   INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
 
@@ -2761,7 +2762,7 @@ BEGIN
   INSERT INTO __alkstore_check_option VALUES ('ttl_s', coalesce(NEW.ttl_s, 0), 1, 2147483647);
   SELECT RAISE(IGNORE) WHERE EXISTS (
     SELECT 1 FROM alkstore_locks WHERE name = NEW.name AND owner <> NEW.owner);
-  INSERT INTO __alkstore_acquire_lock VALUES (NEW.name, NEW.owner, NEW.ttl_s);
+  INSERT INTO __alkstore_acquire_lock(name, owner, ttl_s) VALUES (NEW.name, NEW.owner, NEW.ttl_s);
 END;
 
 CREATE VIEW __alkstore_acquire_lock(name, owner, ttl_s) AS SELECT NULL, NULL, NULL WHERE 0;
@@ -2863,7 +2864,8 @@ BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval VALUES (NEW.spec);
   INSERT INTO __alkstore_rewind SELECT NEW.name, now FROM __alkstore_clock;
-  INSERT INTO __alkstore_save_schedule
+  INSERT INTO __alkstore_save_schedule(
+    name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
@@ -2979,7 +2981,7 @@ CREATE VIEW alkstore_extend_calendar(name, spec, run_times, payloads) AS SELECT 
 CREATE TRIGGER __alkstore_extend_calendar_call INSTEAD OF INSERT ON alkstore_extend_calendar
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
-  INSERT INTO __alkstore_check_calendar VALUES (NEW.spec, NEW.run_times, NEW.payloads);
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads) VALUES (NEW.spec, NEW.run_times, NEW.payloads);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name AND spec = NEW.spec);
   INSERT INTO __alkstore_plan(name, run_times, payloads, later_than)
   SELECT name, NEW.run_times, NEW.payloads, planned_until FROM alkstore_schedule_details WHERE name = NEW.name;
@@ -3030,7 +3032,7 @@ CREATE TRIGGER __alkstore_set_schedule_call INSTEAD OF INSERT ON alkstore_set_sc
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval SELECT NEW.spec WHERE NEW.run_times IS NULL;
-  INSERT INTO __alkstore_check_calendar
+  INSERT INTO __alkstore_check_calendar(spec, run_times, payloads)
   SELECT NEW.spec, NEW.run_times, NEW.payloads WHERE NEW.run_times IS NOT NULL;
   SELECT CASE
     WHEN NEW.run_times IS NULL AND NEW.payloads IS NOT NULL THEN RAISE(ABORT, 'AK003 invalid_option: payloads requires run_times')
@@ -3071,7 +3073,8 @@ BEGIN
   WHERE name = NEW.name AND (
     NEW.run_times IS NULL OR (SELECT s.interval_s FROM __alkstore_schedule_2 s WHERE s.name = NEW.name) IS NOT 0
     OR run_at > (SELECT now FROM __alkstore_clock) AND run_at NOT IN (SELECT CAST(t.value AS INTEGER) FROM json_each(NEW.run_times) t));
-  INSERT INTO __alkstore_save_schedule
+  INSERT INTO __alkstore_save_schedule(
+    name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
   VALUES (
     NEW.name, NEW.spec, NEW.queue, NEW.payload, NEW.priority, NEW.max_attempts, NEW.expires_s, NEW.start_at, NEW.unique_key,
     NEW.serial_key);
@@ -3592,33 +3595,25 @@ CREATE TRIGGER __alkstore_sample_backlog_call INSTEAD OF INSERT ON __alkstore_sa
 WHEN NOT EXISTS (SELECT 1 FROM __alkstore_backlog_sample WHERE queue = NEW.queue AND sampled_at = NEW.now / 300 * 300)
 BEGIN
   INSERT INTO __alkstore_backlog_sample(queue, sampled_at, ready, capped)
-  SELECT NEW.queue, NEW.now / 300 * 300,
-    count(id) - (SELECT count(*) FROM (
-      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
-      UNION ALL
-      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
-      WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
-      UNION ALL
-      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-      WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
-      UNION ALL
-      SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-      WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
-      LIMIT 2000) head
-      WHERE (SELECT j.claim_expires_at IS NOT NULL OR j.expires_at < NEW.now FROM __alkstore_job_2 j WHERE j.id = head.id)),
-    count(*) = 250000
-  FROM (
-    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
+  WITH due(id) AS NOT MATERIALIZED (
+    SELECT +id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1 AND queue = NEW.queue
     UNION ALL
-    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
+    SELECT +id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready
     WHERE ready = 1 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
     UNION ALL
-    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    SELECT +id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
     WHERE ready = 0 AND queue = NEW.queue AND due_at <= NEW.now
     UNION ALL
     SELECT iif(due_at <= NEW.now, id, NULL) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound
-    LIMIT 250000);
+    WHERE ready = 0 AND queue >= NEW.queue || '/tenant=' AND queue < NEW.bound)
+  SELECT
+    NEW.queue,
+    NEW.now / 300 * 300,
+    count(id) - (
+      SELECT count(*) FROM (SELECT id FROM due LIMIT 2000) head
+      WHERE (SELECT claim_expires_at IS NOT NULL OR expires_at < NEW.now FROM __alkstore_job_2 WHERE id = head.id)),
+    count(*) = 250000
+  FROM (SELECT id FROM due LIMIT 250000);
   DELETE FROM __alkstore_backlog_sample
   WHERE queue = NEW.queue AND sampled_at < NEW.now - 691200
     AND sampled_at = (SELECT min(sampled_at) FROM __alkstore_backlog_sample WHERE queue = NEW.queue);
@@ -3711,22 +3706,8 @@ BEGIN
     failed = failed + NEW.failed,
     took_ms = CAST(took_ms + NEW.took_ms AS INTEGER),
     waited_ms = CAST(waited_ms + NEW.waited_ms AS INTEGER),
-    took = (
-      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
-        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
-          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(took)
-          UNION ALL
-          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
-          FROM json_each(NEW.took) WHERE value > 0)
-        GROUP BY rounded)),
-    waited = (
-      SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
-        SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
-          SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(waited)
-          UNION ALL
-          SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
-          FROM json_each(NEW.waited) WHERE value > 0)
-        GROUP BY rounded))
+    took = (SELECT merged FROM __alkstore_merge_histograms WHERE arguments = json_object(took, NEW.took)),
+    waited = (SELECT merged FROM __alkstore_merge_histograms WHERE arguments = json_object(waited, NEW.waited))
   WHERE id = (
     SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key
     WHERE queue = NEW.queue AND task = NEW.task AND period_s = NEW.period_s AND started_at = NEW.started_at);
@@ -3773,6 +3754,17 @@ BEGIN
   DELETE FROM __alkstore_task_activity WHERE id = (
     SELECT id FROM __alkstore_task_activity INDEXED BY __alkstore_task_activity_key WHERE queue = NEW.queue AND task = NEW.task);
 END;
+
+CREATE VIEW __alkstore_merge_histograms(arguments, merged) AS
+SELECT json, (
+  SELECT json_group_object(CAST(rounded AS TEXT), n) FROM (
+    SELECT (ms + (1 << shift >> 1)) >> shift << shift AS rounded, sum(n) AS n FROM (
+      SELECT CAST(key AS INTEGER) AS ms, value AS n, 0 AS shift FROM json_each(a.key)
+      UNION ALL
+      SELECT CAST(key AS INTEGER), CAST(value AS INTEGER), max(length(printf('%o%o%o', key, key * 2, key * 4)) - 5, 0)
+      FROM json_each(a.value) WHERE value > 0)
+    GROUP BY rounded))
+FROM json_each a;
 
 CREATE VIEW alkstore_check_in(worker_id, queue, handlers, busy, done, retried, failed, waited, took) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -3981,14 +3973,8 @@ BEGIN
   INSERT INTO __alkstore_purge_window(name, older_than_s, n, queue, passed, last_queue, edge)
   SELECT NEW.name, NEW.older_than_s, NEW.n, NEW.queue, NEW.passed, coalesce(max(queue), NEW.bound), max(prune_at)
   FROM (
-    SELECT queue, prune_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+    SELECT queue, prune_at FROM __alkstore_history_records
     WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
-    UNION ALL
-    SELECT queue, prune_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound
-    UNION ALL
-    SELECT queue, prune_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND queue < NEW.bound AND prune_at IS NOT NULL
     ORDER BY 1, 2 LIMIT 1 OFFSET 20 * max(NEW.n, 100) - 1);
 END;
 
@@ -3997,31 +3983,32 @@ SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER __alkstore_purge_window_call INSTEAD OF INSERT ON __alkstore_purge_window
 BEGIN
-  INSERT INTO __alkstore_delete_record
+  INSERT INTO __alkstore_delete_record(attempt_row, batch_id, status_id, n)
   SELECT attempt_row, batch_id, status_id, NEW.n
-  FROM (
-    SELECT rowid AS attempt_row, NULL AS batch_id, NULL AS status_id, ended_at FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
-    UNION ALL
-    SELECT NULL, id, NULL, ended_at FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
-    UNION ALL
-    SELECT NULL, NULL, id, ended_at FROM __alkstore_status INDEXED BY __alkstore_status_prune
-    WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
-      AND prune_at IS NOT NULL)
-  WHERE NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s
+  FROM __alkstore_history_records
+  WHERE (queue, prune_at) >= (NEW.queue, NEW.passed + 1) AND (queue, prune_at) <= (NEW.last_queue, coalesce(NEW.edge, -1 << 62))
+    AND (NEW.older_than_s = 0 OR ended_at <= (SELECT now FROM __alkstore_clock) - NEW.older_than_s)
   LIMIT NEW.n;
   INSERT INTO __alkstore_save_scan(name, older_than_s, queue, passed) VALUES (NEW.name, NEW.older_than_s, NEW.last_queue, NEW.edge);
 END;
+
+CREATE VIEW __alkstore_history_records(queue, prune_at, ended_at, attempt_row, batch_id, status_id) AS
+SELECT queue, prune_at, ended_at, +rowid, NULL, NULL FROM __alkstore_attempt INDEXED BY __alkstore_attempt_prune
+UNION ALL
+SELECT queue, prune_at, ended_at, NULL, +id, NULL FROM __alkstore_ended_batch INDEXED BY __alkstore_ended_batch_prune
+UNION ALL
+SELECT queue, prune_at, ended_at, NULL, NULL, +id FROM __alkstore_status INDEXED BY __alkstore_status_prune
+WHERE prune_at IS NOT NULL;
 
 CREATE VIEW alkstore_ack_with_results AS SELECT * FROM alkstore_set_result;
 
 CREATE TRIGGER __alkstore_ack_with_results_call INSTEAD OF INSERT ON alkstore_ack_with_results
 BEGIN
-  INSERT INTO alkstore_set_result VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
+  INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error)
+  VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
-  INSERT INTO alkstore_ack VALUES (NEW.queue, NEW.job_id, NEW.attempt);
+  INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
 END;
 
 CREATE VIEW alkstore_erase_tenant(tenant, n) AS SELECT NULL, NULL WHERE 0;
@@ -4115,7 +4102,7 @@ BEGIN
   INSERT INTO __alkstore_delete_record(batch_id, n) SELECT id, NEW.n FROM __alkstore_ended_batch WHERE id = NEW.id;
   INSERT INTO __alkstore_delete_record(attempt_row, n)
   SELECT rowid, NEW.n FROM __alkstore_attempt INDEXED BY __alkstore_attempt_job WHERE job_id = NEW.id ORDER BY attempt LIMIT NEW.n;
-  INSERT INTO __alkstore_erase_batch
+  INSERT INTO __alkstore_erase_batch(id, n, suffix)
   SELECT id, NEW.n, NEW.suffix FROM __alkstore_key INDEXED BY __alkstore_key_serial
   WHERE id > NEW.id AND serial_key = (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id)
     AND queue = (SELECT queue FROM __alkstore_key WHERE id = NEW.id AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix
@@ -4626,24 +4613,18 @@ CREATE VIEW alkstore_task_activity AS
 SELECT
   queue, task, CAST(iif(period_s, started_at, NULL) AS INTEGER) AS started_at, CAST(nullif(period_s, 0) AS INTEGER) AS period_s,
   done + retried + failed AS runs, done, retried, failed, took_ms, waited_ms,
-  (
-    SELECT min(ms) FROM (
-      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
-    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.took))) AS took_p50_ms,
-  (
-    SELECT min(ms) FROM (
-      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.took))
-    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.took))) AS took_p95_ms,
-  (
-    SELECT min(ms) FROM (
-      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
-    WHERE rank * 100 >= 50 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p50_ms,
-  (
-    SELECT min(ms) FROM (
-      SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.waited))
-    WHERE rank * 100 >= 95 * (SELECT sum(value) FROM json_each(a.waited))) AS waited_p95_ms,
+  (SELECT ms FROM __alkstore_percentile WHERE arguments = json_object('50', took)) AS took_p50_ms,
+  (SELECT ms FROM __alkstore_percentile WHERE arguments = json_object('95', took)) AS took_p95_ms,
+  (SELECT ms FROM __alkstore_percentile WHERE arguments = json_object('50', waited)) AS waited_p50_ms,
+  (SELECT ms FROM __alkstore_percentile WHERE arguments = json_object('95', waited)) AS waited_p95_ms,
   took, waited
-FROM __alkstore_task_activity a;
+FROM __alkstore_task_activity;
+
+CREATE VIEW __alkstore_percentile(arguments, ms) AS
+SELECT json, (
+  SELECT min(ms) FROM (SELECT key + 0 AS ms, sum(value) OVER (ORDER BY key + 0) AS rank FROM json_each(a.value))
+  WHERE rank * 100 >= a.key * (SELECT sum(value) FROM json_each(a.value)))
+FROM json_each a;
 
 CREATE VIEW alkstore_task_stats AS
 SELECT
@@ -4748,39 +4729,40 @@ FROM json_each(
   "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_find_turns",
   "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
   "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
-  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_inherit_limit",
-  "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error",
-  "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
-  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_task_period",
-  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
-  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
-  "__alkstore_past_activity", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
-  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
-  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
-  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
-  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
-  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
-  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
-  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_sweep_expired",
-  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state",
-  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
-  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
-  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
-  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
-  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
-  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
-  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
-  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage",
-  "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due",
-  "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule",
-  "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history",
-  "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims",
-  "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
+  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
+  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms",
+  "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move",
+  "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
+  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
+  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
+  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
+  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
+  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
+  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
+  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
+  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
+  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
+  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
+  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
+  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
+  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
+  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
+  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
+  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
+  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
+  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
   "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
   "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
   "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
