@@ -19,7 +19,7 @@ from starlette.testclient import TestClient
 
 import alkstore
 import alkstore.web
-from alkstore.consume import claimers, waiting
+from alkstore.consume import claimers, tenant_listing, waiting
 from alkstore.runner import run
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
@@ -36,7 +36,7 @@ either_shard = pytest.mark.parametrize("down", [0, 1], ids=["home", "other"])
 
 @pytest.fixture(autouse=True)
 def shards(pg_url: str, monkeypatch: pytest.MonkeyPatch) -> list[str]:
-    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", 0.1)
+    monkeypatch.setattr(tenant_listing, "_FIND_TENANTS_S", 0.1)
     rows(pg_url, "SELECT alkstore_front.spread_tenants('b')")
     return shards_of(pg_url)
 
@@ -186,7 +186,7 @@ def test_an_idle_worker_finds_tenants_during_an_outage(
     monkeypatch: pytest.MonkeyPatch,
     caplog: pytest.LogCaptureFixture,
 ) -> None:
-    monkeypatch.setattr(claimers, "_IDLE_AFTER_S", 0.5)
+    monkeypatch.setattr(tenant_listing, "_IDLE_AFTER_S", 0.5)
     monkeypatch.setattr(claimers, "has_work", idle_check := Mock(wraps=claimers.has_work))
     ran: list[Any] = []
     with alkstore.open(pg_url) as store, running(store, {"b": ran.append}, tenants=True):

@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Unavailable
-from alkstore.consume import claimers, rotation
+from alkstore.consume import claimers, rotation, tenant_listing, unseen
 from alkstore.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running
@@ -20,7 +20,7 @@ class Consumer:
     def __init__(self, store, monkeypatch, poll_s=5):
         self.engine, self.calls = store._engine, store._calls
         self.now, self.statements, self.payloads, self.is_down = int(time.monotonic()), 0, [], False
-        for module in claimers, rotation:
+        for module in claimers, rotation, unseen:
             monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: self.now))
         self.claimers = claimers.Claimers(store, ["q", "r"], Wakeup(), "w", poll_s, True)
         for queue, claimer in self.claimers.by_queue.items():
@@ -94,8 +94,8 @@ def test_an_idle_worker_notices_an_outage_and_its_end(store, monkeypatch):
 
 
 def test_an_idle_worker_runs_notified_jobs_and_those_of_a_tenant(store, monkeypatch):
-    monkeypatch.setattr(claimers, "_IDLE_AFTER_S", 0)
-    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", 0.02)
+    monkeypatch.setattr(tenant_listing, "_IDLE_AFTER_S", 0)
+    monkeypatch.setattr(tenant_listing, "_FIND_TENANTS_S", 0.02)
     queue, served = store.queue("q"), []
     with running(
         store, {queue: lambda job: served.append(job.tenant)}, tenants=True, poll_s=LONG_S
@@ -108,7 +108,7 @@ def test_an_idle_worker_runs_notified_jobs_and_those_of_a_tenant(store, monkeypa
 
 def test_a_queue_is_found_empty_after_its_locked_job_has_gone(store, monkeypatch):
     """A burst worker would otherwise never exit."""
-    monkeypatch.setattr(claimers, "_IDLE_AFTER_S", 0)
+    monkeypatch.setattr(tenant_listing, "_IDLE_AFTER_S", 0)
     job_id = store.queue("q").enqueue("job")
     with store.transaction() as tx:
         store.queue("q").cancel(job_id, tx=tx)

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.consume import claimers
+from alkstore.consume import tenant_listing
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.notifier import TenantWakeups
 from alkstore.engines.postgres import notifier
@@ -23,8 +23,8 @@ IS_REQUESTED = "SELECT alkstore._wake_requested('q/tenant=') IS TRUE"
 
 @pytest.fixture
 def store(pg_url, monkeypatch):
-    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", LONG_S)
-    monkeypatch.setattr(claimers, "_MAX_LISTING_SHARE", 1)
+    monkeypatch.setattr(tenant_listing, "_FIND_TENANTS_S", LONG_S)
+    monkeypatch.setattr(tenant_listing, "_MAX_LISTING_SHARE", 1)
     with alkstore.open(pg_url) as store:
         yield store
 

@@ -15,7 +15,7 @@ from alkstore import Worker
 from alkstore.calls import Round
 from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.calls.rows import LIMITED, PAYLOAD, QUEUE
-from alkstore.consume import claimers
+from alkstore.consume import tenant_listing
 from alkstore.consume.claimers import Claimers
 from alkstore.consume.notices import takes_notices
 from alkstore.wakeup import Wakeup
@@ -41,8 +41,8 @@ def asked(store, monkeypatch):
     count("request", "queues", len)
     count("_poll", "queues", len)
     count("_record_listing", "listings", lambda _: 1)
-    monkeypatch.setattr(claimers, "_FIND_TENANTS_S", 0.02)
-    monkeypatch.setattr(claimers, "_MAX_LISTING_SHARE", 0.5)
+    monkeypatch.setattr(tenant_listing, "_FIND_TENANTS_S", 0.02)
+    monkeypatch.setattr(tenant_listing, "_MAX_LISTING_SHARE", 0.5)
     return counts
 
 
