@@ -12,13 +12,14 @@ from datetime import date, time, timedelta
 from enum import Enum
 from numbers import Number
 from os import PathLike, fspath
-from typing import Any
+from typing import Any, NamedTuple
 from uuid import UUID
 
 from ..errors import InvalidPayload
 from .arguments import RawJson, payload_text
 
 _MAX_ITEMS = 2**20  # more cannot fit into a result, and a range can have any length
+_UNKNOWN = object()
 
 
 def no_json_form(value: object) -> Any:
@@ -45,52 +46,8 @@ def json_form(
 
     Raises InvalidPayload, with a message that quotes no part of the value.
     """
-
-    def convert(value: Any) -> Any:
-        match value:
-            case Enum():
-                return convert(value.value)
-            case None | str() | int():
-                return value
-            case float():
-                return value if math.isfinite(value) else json.dumps(value)
-            case Mapping():
-                form = {_key_text(convert(key)): convert(item) for key, item in value.items()}
-                if len(form) < len(value):
-                    raise InvalidPayload("two keys of a dict have the same JSON form")
-                return form
-            case bytes():
-                return bytes_text(value)
-            case UserString() | UUID():
-                return str(value)
-            case Sequence() | Set() | ValuesView():
-                if len(value) > _MAX_ITEMS:
-                    raise InvalidPayload(f"a collection of {len(value)} items is too large")
-                return list(map(convert, value))
-            case date() | time():
-                return value.isoformat()
-            case timedelta():
-                return _duration_text(value)
-            case PathLike():
-                return convert(fspath(value))
-            case RawJson():
-                return convert(json.loads(value.text))
-        _refuse_lossy(value)
-        kind: Any = type(value)
-        if hasattr(kind, "model_dump"):  # pydantic, which the binding does not import
-            _refuse_lossy(value.model_dump(warnings=False))
-            return convert(value.model_dump(mode="json", warnings=False))
-        if hasattr(kind, "tolist"):  # NumPy's arrays and scalars
-            return convert(value.tolist())
-        if dataclasses.is_dataclass(kind):
-            names = (field.name for field in dataclasses.fields(kind))
-            return {name: convert(getattr(value, name)) for name in names}
-        if isinstance(value, Number) or kind.__module__ in ("ipaddress", "zoneinfo"):
-            return str(value)  # a float would lose digits of a Decimal
-        return other(value)
-
     try:
-        return convert(value)
+        return _Converter(other, bytes_text).convert(value)
     except InvalidPayload:
         raise
     except RecursionError:
@@ -100,6 +57,70 @@ def json_form(
     except Exception as error:  # the message may quote the value
         reason = f"converting it raised {type(error).__name__}"
     raise InvalidPayload(reason)
+
+
+class _Converter(NamedTuple):
+    """Converts a value and its items, with the functions that `json_form` was given."""
+
+    other: Callable[[Any], Any]
+    bytes_text: Callable[[bytes], str]
+
+    def convert(self, value: Any) -> Any:
+        match value:
+            case Enum():
+                return self.convert(value.value)
+            case None | str() | int():
+                return value
+            case float():
+                return value if math.isfinite(value) else json.dumps(value)
+            case Mapping():
+                form = {
+                    _key_text(self.convert(key)): self.convert(item) for key, item in value.items()
+                }
+                if len(form) < len(value):
+                    raise InvalidPayload("two keys of a dict have the same JSON form")
+                return form
+            case bytes():
+                return self.bytes_text(value)
+            case UserString() | UUID():
+                return str(value)
+            case Sequence() | Set() | ValuesView():
+                if len(value) > _MAX_ITEMS:
+                    raise InvalidPayload(f"a collection of {len(value)} items is too large")
+                return list(map(self.convert, value))
+        if (simpler := _simpler_value(value)) is not _UNKNOWN:
+            return self.convert(simpler)
+        kind: Any = type(value)
+        if dataclasses.is_dataclass(kind):
+            names = (field.name for field in dataclasses.fields(kind))
+            return {name: self.convert(getattr(value, name)) for name in names}
+        return str(value) if _is_written_as_text(value) else self.other(value)
+
+
+def _simpler_value(value: Any) -> Any:
+    """Return the value that an object stands for, which may need converting too, or `_UNKNOWN`."""
+    match value:
+        case date() | time():
+            return value.isoformat()
+        case timedelta():
+            return _duration_text(value)
+        case PathLike():
+            return fspath(value)
+        case RawJson():
+            return json.loads(value.text)
+    _refuse_lossy(value)
+    kind: Any = type(value)
+    if hasattr(kind, "model_dump"):  # pydantic, which the binding does not import
+        _refuse_lossy(value.model_dump(warnings=False))
+        return value.model_dump(mode="json", warnings=False)
+    if hasattr(kind, "tolist"):  # NumPy's arrays and scalars
+        return value.tolist()
+    return _UNKNOWN
+
+
+def _is_written_as_text(value: Any) -> bool:
+    # A float would lose digits of a Decimal.
+    return isinstance(value, Number) or type(value).__module__ in ("ipaddress", "zoneinfo")
 
 
 def _refuse_lossy(value: Any) -> None:
