@@ -11197,8 +11197,8 @@ Example:
 -- the coordinator, where the calls run: a stream's order depends on a trigger and on locks that its readers can see, and claim
 -- uses the sizes of _paused_queue, _queue_limit and _queue_setting to tell whether any queue ever had a row in them.
 --
--- Changes: distributes the job tables, which are listed in `names`, replaces _pin_shard, changes settings of the
---   functions, and grants access to tables (core/rights.sql).
+-- Changes: distributes the job tables, which are listed in `names`, copies functions to the nodes, replaces _pin_shard,
+--   changes settings of the functions, and grants access to tables (core/rights.sql).
 -- Locks: the installer lock (core/installed.sql), then the locks that Citus takes on each table, in that order. It waits for
 --   them.
 DO $$
@@ -11206,6 +11206,8 @@ DECLARE
   upgraded text := nullif(pg_catalog.current_setting('alkstore.installing', true), '');
   target text := coalesce(upgraded, nullif(pg_catalog.current_setting('alkstore.schema', true), ''), '@alkstore@');
   names text[] := '{_job,_dead_job,_keyed_job,_attempt,_child,_batch,_batch_tally,_ended_batch,_status}';
+  -- Queries on those tables call these functions, as tests/lint/citus.py checks. Each follows the functions that it calls.
+  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name}';
   name text;
   moved regclass;
   beside text;
@@ -11225,6 +11227,21 @@ BEGIN
     RETURN;
   END IF;
   PERFORM pg_catalog.pg_advisory_xact_lock(7021796452613521);  -- the installer lock, so that only one script runs at a time
+  -- The nodes lack functions that were created before Citus was added. Replacing a function copies it to them.
+  FOREACH name IN ARRAY node_functions LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+  END LOOP;
+  -- Citus copies a table's views with it. Unless the caller is a superuser, that fails if the nodes lack a function of a view
+  -- or of its triggers. The installer has just replaced them all.
+  FOR call IN
+    SELECT DISTINCT p.oid FROM pg_catalog.pg_proc p
+    JOIN pg_catalog.pg_depend d ON d.refclassid = p.tableoid AND d.refobjid = p.oid
+    WHERE upgraded IS NULL AND p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND p.prokind = 'f'
+      AND d.classid IN ('pg_catalog.pg_rewrite'::regclass, 'pg_catalog.pg_trigger'::regclass)
+    ORDER BY p.oid
+  LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(call);
+  END LOOP;
   FOREACH name IN ARRAY names LOOP
     moved := pg_catalog.format('%I.%I', target, name);
     IF NOT EXISTS (SELECT FROM pg_catalog.pg_dist_partition p WHERE p.logicalrelid = moved) THEN
@@ -11250,10 +11267,6 @@ BEGIN
       RETURN value;
     END $body$
   $create$, target, pg_catalog.format('%I._job', target));
-  -- Queries call these functions on the node. If alkstore was installed before Citus, only replacing them copies them.
-  FOREACH name IN ARRAY '{_runs_alone,_needs_choice,_is_of_tenant,_extended_until}'::text[] LOOP
-    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
-  END LOOP;
   -- Citus puts the argument values into the query that it sends to the node, which requires a custom plan.
   FOR call IN
     SELECT p.oid FROM pg_catalog.pg_proc p
@@ -14551,8 +14564,8 @@ END $$;
 -- the coordinator, where the calls run: a stream's order depends on a trigger and on locks that its readers can see, and claim
 -- uses the sizes of _paused_queue, _queue_limit and _queue_setting to tell whether any queue ever had a row in them.
 --
--- Changes: distributes the job tables, which are listed in `names`, replaces _pin_shard, changes settings of the
---   functions, and grants access to tables (core/rights.sql).
+-- Changes: distributes the job tables, which are listed in `names`, copies functions to the nodes, replaces _pin_shard,
+--   changes settings of the functions, and grants access to tables (core/rights.sql).
 -- Locks: the installer lock (core/installed.sql), then the locks that Citus takes on each table, in that order. It waits for
 --   them.
 DO $$
@@ -14560,6 +14573,8 @@ DECLARE
   upgraded text := nullif(pg_catalog.current_setting('alkstore.installing', true), '');
   target text := coalesce(upgraded, nullif(pg_catalog.current_setting('alkstore.schema', true), ''), '@alkstore@');
   names text[] := '{_job,_dead_job,_keyed_job,_attempt,_child,_batch,_batch_tally,_ended_batch,_status}';
+  -- Queries on those tables call these functions, as tests/lint/citus.py checks. Each follows the functions that it calls.
+  node_functions text[] := '{_now,_runs_alone,_needs_choice,_is_of_tenant,_extended_until,_task_name}';
   name text;
   moved regclass;
   beside text;
@@ -14579,6 +14594,21 @@ BEGIN
     RETURN;
   END IF;
   PERFORM pg_catalog.pg_advisory_xact_lock(7021796452613521);  -- the installer lock, so that only one script runs at a time
+  -- The nodes lack functions that were created before Citus was added. Replacing a function copies it to them.
+  FOREACH name IN ARRAY node_functions LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+  END LOOP;
+  -- Citus copies a table's views with it. Unless the caller is a superuser, that fails if the nodes lack a function of a view
+  -- or of its triggers. The installer has just replaced them all.
+  FOR call IN
+    SELECT DISTINCT p.oid FROM pg_catalog.pg_proc p
+    JOIN pg_catalog.pg_depend d ON d.refclassid = p.tableoid AND d.refobjid = p.oid
+    WHERE upgraded IS NULL AND p.pronamespace = pg_catalog.quote_ident(target)::regnamespace AND p.prokind = 'f'
+      AND d.classid IN ('pg_catalog.pg_rewrite'::regclass, 'pg_catalog.pg_trigger'::regclass)
+    ORDER BY p.oid
+  LOOP
+    EXECUTE pg_catalog.pg_get_functiondef(call);
+  END LOOP;
   FOREACH name IN ARRAY names LOOP
     moved := pg_catalog.format('%I.%I', target, name);
     IF NOT EXISTS (SELECT FROM pg_catalog.pg_dist_partition p WHERE p.logicalrelid = moved) THEN
@@ -14604,10 +14634,6 @@ BEGIN
       RETURN value;
     END $body$
   $create$, target, pg_catalog.format('%I._job', target));
-  -- Queries call these functions on the node. If alkstore was installed before Citus, only replacing them copies them.
-  FOREACH name IN ARRAY '{_runs_alone,_needs_choice,_is_of_tenant,_extended_until}'::text[] LOOP
-    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
-  END LOOP;
   -- Citus puts the argument values into the query that it sends to the node, which requires a custom plan.
   FOR call IN
     SELECT p.oid FROM pg_catalog.pg_proc p

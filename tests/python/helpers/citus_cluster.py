@@ -2,7 +2,8 @@
 
 import os
 import secrets
-from contextlib import closing, contextmanager
+from contextlib import ExitStack, closing, contextmanager
+from copy import copy
 from itertools import count
 from urllib.parse import urlsplit
 
@@ -17,7 +18,13 @@ from tests.python.helpers.citus import CITUS
 from tests.python.helpers.commands import run
 from tests.python.helpers.roles import KINDS, PASSWORD
 
+CITUS_URL = os.environ.get("ALKSTORE_CITUS_URL")
 _numbers = count()
+
+
+def execute(url, statement, **server):
+    with psycopg.connect(url, autocommit=True, **server) as connection:
+        connection.execute(statement)
 
 
 class Cluster:
@@ -38,7 +45,7 @@ class Cluster:
         return parts._replace(netloc=f"{self.prefix}_{role}:{PASSWORD}@{host}").geturl()
 
     @contextmanager
-    def installed(self, version=None):
+    def installed(self, version=None, add_citus=None):
         """Install a release or else this version, move the jobs, and call each grant function.
 
         A release is also filled with data, for an upgrade.
@@ -53,19 +60,58 @@ class Cluster:
                     connection.execute(releases.installer(version, "postgres").encode())
                 else:
                     alkstore.install(owner, schema=site.schema)
+                if add_citus:
+                    add_citus()
                 sql = releases.unpacked(version) / "alkstore/sql" if version else ROOT / "sql"
                 # One role is granted before the move, and the others after it.
                 connection.execute(f"SELECT {site.schema}.grant_viewer('{self.prefix}_viewer')")
-                connection.execute((sql / "postgres/citus.sql").read_bytes())
+                # Before 0.25.0, only a superuser could move an installation that preceded Citus.
+                mover = self.admin if version and add_citus else connection
+                mover.execute(f"SET alkstore.schema = {site.schema}")
+                mover.execute((sql / "postgres/citus.sql").read_bytes())
                 is_old = version and [int(part) for part in version.split(".")] < [0, 14]
                 skipped = {"viewer", "application"} if is_old else {"viewer"}
                 for kind in sorted(set(KINDS) - skipped):
                     connection.execute(f"SELECT {site.schema}.grant_{kind}('{self.prefix}_{kind}')")
-            if version:
+            if version and not add_citus:  # erase_tenant failed there before 0.25.0
                 use_every_feature(owner, site.schema)
             yield site
         finally:
             self.admin.execute(f"DROP SCHEMA IF EXISTS {site.schema} CASCADE")
+
+    @contextmanager
+    def installed_before_citus(self, version=None):
+        """Like `installed`, in a new database that gets Citus only after alkstore."""
+        url = urlsplit(self.url)._replace(path=f"/{self.prefix}").geturl()
+        primaries = """
+            SELECT nodename, nodeport FROM pg_dist_node
+            WHERE noderole = 'primary' AND groupid > 0"""
+        nodes = self.admin.execute(primaries).fetchall() if CITUS_URL else []
+        servers = [{}, *({"host": host, "port": port} for host, port in nodes)]
+
+        def add_citus():
+            for server in servers:
+                execute(url, "CREATE EXTENSION citus", **server)
+            coordinator = "SELECT nodename, nodeport FROM pg_dist_node WHERE groupid = 0"
+            for address in self.admin.execute(coordinator):
+                later.admin.execute("SELECT citus_set_coordinator_host(%s, %s)", address)
+            for address in nodes:
+                later.admin.execute("SELECT citus_add_node(%s, %s)", address)
+
+        with ExitStack() as stack:
+            for server in servers:
+                execute(self.url, f"CREATE DATABASE {self.prefix} TEMPLATE template0", **server)
+                stack.callback(execute, self.url, f"DROP DATABASE {self.prefix} (FORCE)", **server)
+            later = copy(self)  # All databases share the roles.
+            later.url, later.admin = url, stack.enter_context(psycopg.connect(url, autocommit=True))
+            later.admin.execute(f"GRANT CREATE ON DATABASE {self.prefix} TO {self.prefix}_owner")
+            with later.installed(version, add_citus if CITUS_URL else later.add_stand_ins) as site:
+                yield site
+
+    def add_stand_ins(self):
+        self.admin.execute(CITUS)
+        self.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
+        self.admin.execute(f"ALTER ROLE {self.prefix}_owner SUPERUSER")  # for citus.* settings
 
     def close(self):
         database = self.admin.info.dbname
@@ -110,14 +156,10 @@ class Site:
 
 @contextmanager
 def open_cluster():
-    if url := os.environ.get("ALKSTORE_CITUS_URL"):
-        with closing(Cluster(url)) as cluster:
+    if CITUS_URL:
+        with closing(Cluster(CITUS_URL)) as cluster:
             yield cluster
         return
     with Server() as server, closing(Cluster(server.url)) as cluster:
-        cluster.admin.execute(CITUS)
-        cluster.admin.execute("GRANT ALL ON pg_dist_partition TO PUBLIC")
-        cluster.admin.execute(
-            f"ALTER ROLE {cluster.prefix}_owner SUPERUSER"
-        )  # for citus.* settings
+        cluster.add_stand_ins()
         yield cluster

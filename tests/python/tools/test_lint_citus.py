@@ -241,3 +241,24 @@ def test_an_upgrade_step_may_not_call_a_stable_function_for_each_changed_job(
     problem = "pg_column_size, which is not in IMMUTABLE_BUILTINS, is called for each changed job"
     found = citus.check({"step.sql": f"DO $$ BEGIN {statement}; END $$;"})
     assert found == [f"step.sql:1: {problem}"] * is_rejected
+
+
+@pytest.mark.parametrize(
+    ("table", "listed", "missing"),
+    [
+        ("_job", "_twice,_outer", []),
+        ("_job", "_outer", ["_twice"]),
+        ("jobs", "", ["_outer", "_twice"]),
+        ("_schedule", "", []),
+    ],
+)
+def test_citus_sql_must_list_the_functions_of_queries_on_jobs(table, listed, missing):
+    query = f"""
+        CREATE VIEW alkstore.jobs AS TABLE alkstore._job;
+        CREATE FUNCTION alkstore._outer(n bigint) RETURNS bigint LANGUAGE sql IMMUTABLE
+        AS $$ SELECT alkstore._twice(n) $$;
+        DO $$ BEGIN PERFORM alkstore._outer(t.id) FROM alkstore.{table} t; END $$;"""
+    script = f"DO $$ DECLARE node_functions text[] := '{{{listed}}}'; BEGIN END $$;"
+    assert citus.check({"schema.sql": SCHEMA + query, "citus.sql": script}) == [
+        f"citus.sql: node_functions lacks {name}, which a query on jobs calls" for name in missing
+    ]

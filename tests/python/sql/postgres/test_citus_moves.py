@@ -9,8 +9,10 @@ from concurrent.futures import ThreadPoolExecutor
 import psycopg
 import pytest
 
+import alkstore
 from tests.lint.citus import MOVED
 from tests.python.helpers.citus_cluster import open_cluster
+from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
@@ -270,3 +272,24 @@ def test_a_worker_runs_each_job_once_while_the_jobs_move(cluster, pool, mode):
         assert sorted(done) == sorted(enqueued)
         left = site.sql("SELECT id, attempts FROM alkstore._job ORDER BY id")
         assert left == [(job_id, 0) for job_id in others]
+
+
+@pytest.mark.parametrize(
+    ("first", "version"), [("citus", None), ("alkstore", None), ("alkstore", "0.24.1")]
+)
+def test_calls_work_on_both_nodes_whichever_was_installed_first(cluster, first, version):
+    def claim_and_erase():
+        site.sql("SELECT alkstore.enqueue_batch('q/tenant=gone', '[1, 2]', serial_key => 'k')")
+        assert site.sql("SELECT payload FROM alkstore.claim_next('q', 'w', 2)", "worker") == [(1,)]
+        assert site.sql("SELECT done FROM alkstore.erase_tenant('gone')", "operator") == [(True,)]
+        assert site.sql("SELECT * FROM alkstore.jobs WHERE queue = 'q/tenant=gone'", "viewer") == []
+
+    installed = cluster.installed if first == "citus" else cluster.installed_before_citus
+    with installed(version) as site:
+        if version:
+            alkstore.install(site.owner, schema=site.schema)
+        claim_and_erase()
+        move(site, site.cluster.admin, "block_writes")
+        claim_and_erase()
+        with psycopg.connect(site.owner, autocommit=True) as connection:
+            make_every_call(connection, site.schema)
