@@ -11229,7 +11229,9 @@ BEGIN
   PERFORM pg_catalog.pg_advisory_xact_lock(7021796452613521);  -- the installer lock, so that only one script runs at a time
   -- The nodes lack functions that were created before Citus was added. Replacing a function copies it to them.
   FOREACH name IN ARRAY node_functions LOOP
-    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+    call := pg_catalog.to_regproc(pg_catalog.format('%I.%I', target, name));
+    CONTINUE WHEN call IS NULL;  -- an upgrade creates it later, and Citus then copies it
+    EXECUTE pg_catalog.pg_get_functiondef(call);
   END LOOP;
   -- Citus copies a table's views with it. Unless the caller is a superuser, that fails if the nodes lack a function of a view
   -- or of its triggers. The installer has just replaced them all.
@@ -14596,7 +14598,9 @@ BEGIN
   PERFORM pg_catalog.pg_advisory_xact_lock(7021796452613521);  -- the installer lock, so that only one script runs at a time
   -- The nodes lack functions that were created before Citus was added. Replacing a function copies it to them.
   FOREACH name IN ARRAY node_functions LOOP
-    EXECUTE pg_catalog.pg_get_functiondef(pg_catalog.format('%I.%I', target, name)::regproc);
+    call := pg_catalog.to_regproc(pg_catalog.format('%I.%I', target, name));
+    CONTINUE WHEN call IS NULL;  -- an upgrade creates it later, and Citus then copies it
+    EXECUTE pg_catalog.pg_get_functiondef(call);
   END LOOP;
   -- Citus copies a table's views with it. Unless the caller is a superuser, that fails if the nodes lack a function of a view
   -- or of its triggers. The installer has just replaced them all.
