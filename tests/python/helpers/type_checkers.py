@@ -20,7 +20,7 @@ _MYPY = """
 strict = {strict}
 check_untyped_defs = True
 strict_equality = True
-[mypy-django.*]
+[mypy-django.*,django_tenants.*]
 ignore_missing_imports = True
 """
 _ERROR = re.compile(r"^ *(.+?\.py):(\d+)(?::\d+ -|:) error: (.*)", re.MULTILINE)
