@@ -1,4 +1,5 @@
-# [ack-with-results] ack_with_results reports a locked job as locked only while its claim is valid.
+# [ack-with-results] [ack-jobs] [settle-batch] These calls do not wait for a locked job. They report it as locked only while its
+# claim is valid.
 
 setup { CALL reset(); }
 setup { DO $$ BEGIN
@@ -6,6 +7,13 @@ setup { DO $$ BEGIN
   PERFORM alkstore.claim('q', 'w');
   CALL advance(300);  -- to the last second of the lease
 END $$; }
+setup {
+  CREATE FUNCTION every_ack(queue text, attempt bigint) RETURNS SETOF text LANGUAGE sql AS $$
+    SELECT result FROM alkstore.ack_with_results(queue, ARRAY[1], ARRAY[attempt], ARRAY['7'])
+    UNION ALL SELECT result FROM alkstore.ack_jobs(ARRAY[queue], ARRAY[1], ARRAY[attempt])
+    UNION ALL SELECT result FROM alkstore.settle_batch(queue, ARRAY[1], ARRAY[attempt]) $$;
+}
+teardown { DROP FUNCTION every_ack; }
 
 session other
 step begin     { BEGIN; }
@@ -13,9 +21,9 @@ step cancel    { SELECT alkstore.cancel('q', 1); }
 step rollback  { ROLLBACK; }
 
 session worker
-step ack       { SELECT result FROM alkstore.ack_with_results('q', ARRAY[1], ARRAY[1], ARRAY['7']); }
-step stale     { SELECT result FROM alkstore.ack_with_results('q', ARRAY[1], ARRAY[2], ARRAY['7']); }
-step elsewhere { SELECT result FROM alkstore.ack_with_results('r', ARRAY[1], ARRAY[1], ARRAY['7']); }
+step ack       { SELECT every_ack('q', 1); }
+step stale     { SELECT every_ack('q', 2); }
+step elsewhere { SELECT every_ack('r', 1); }
 step lapse     { CALL advance(1); }
 
 permutation begin cancel ack stale elsewhere lapse ack rollback

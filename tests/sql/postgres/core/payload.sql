@@ -14,10 +14,11 @@ SELECT pg_temp.fresh();
 SELECT is(
   pg_temp.answers('alkstore.%s IS NULL',
     $$enqueue('q', pg_temp.sized(67108865))$$, $$outbox_enqueue('o', pg_temp.sized(67108865))$$,
+    $$enqueue_once('q', 'k', pg_temp.sized(67108865))$$, $$debounce('q', 'k', pg_temp.sized(67108865), delay_s => 1)$$,
     $$publish('s', pg_temp.sized(67108865))$$, $$schedule('s', '@every 1s', 'q', pg_temp.sized(67108865))$$,
     $$enqueue('q', pg_temp.sized(67108864))$$)
     || pg_temp.lines('SELECT octet_length(payload::text) FROM alkstore.jobs'),
-  array_fill('AK002 invalid_payload: the'::text, ARRAY[4]) || '{false,67108864}',
+  array_fill('AK002 invalid_payload: the'::text, ARRAY[6]) || '{false,67108864}',
   '[payload-limit] a payload of 64 MiB is accepted, and one byte more is rejected');
 
 SELECT pg_temp.fresh();

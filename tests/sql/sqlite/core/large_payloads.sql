@@ -4,6 +4,12 @@
 -- [payload-limit] a payload of 64 MiB is accepted, and one byte more is rejected
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%*s', 67108865, '1'));
 --! AK002 invalid_payload: the payload is larger than the limit
+INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'k', printf('%*s', 67108865, '1'));
+--! AK002 invalid_payload: the payload is larger than the limit
+INSERT INTO alkstore_debounce(queue, unique_key, delay_s, payload) VALUES ('q', 'k', 1, printf('%*s', 67108865, '1'));
+--! AK002 invalid_payload: the payload is larger than the limit
+INSERT INTO alkstore_enqueue(outbox, payload) VALUES ('o', printf('%*s', 67108865, '1'));
+--! AK002 invalid_payload: the payload is larger than the limit
 INSERT INTO alkstore_publish(stream, payload) VALUES ('s', printf('%*s', 67108865, '1'));
 --! AK002 invalid_payload: the payload is larger than the limit
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 1s', 'q', printf('%*s', 67108865, '1'));
