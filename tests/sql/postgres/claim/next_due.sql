@@ -1,6 +1,6 @@
 -- next_due
 BEGIN;
-SELECT plan(15);
+SELECT plan(16);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -109,6 +109,12 @@ SELECT is(
     SELECT alkstore.next_due(NULL), alkstore.next_due(''), alkstore.next_due(repeat('x', 256)), alkstore.next_due('__alkstore_q') $$),
   '{NULL|NULL|NULL|NULL}', '[next-due] an invalid queue name has no next_due and raises no error');
 SELECT is(pg_temp.effect($$ alkstore.next_due('q') IS NOT NULL $$), 'true, untouched', '[next-due] a read writes nothing');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1', serial_key => 'k', delay_s => 100), alkstore.enqueue('q', '2', serial_key => 'k', delay_s => 10);
+SELECT pg_temp.advance(10);
+SELECT count(*) FROM alkstore.claim('q', 'w');  -- blocks the second job
+SELECT is(alkstore.next_due('q') - alkstore._now(), '90 s', '[next-due] a delayed job that is blocked behind its serial_key is not due');
 
 SELECT * FROM finish();
 ROLLBACK;

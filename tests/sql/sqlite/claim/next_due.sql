@@ -167,3 +167,8 @@ SELECT next_due IS NOT NULL FROM alkstore_next_due WHERE queue = 'q';
 --> 1
 SELECT total_changes() - changes FROM before;
 --> 0
+
+-- [next-due] a delayed job that is blocked behind its serial_key is not due
+INSERT INTO alkstore_enqueue(queue, payload, serial_key, delay_s) VALUES ('q', '1', 'k', 100), ('q', '2', 'k', 10);
+SELECT next_due - now FROM alkstore_next_due, test_clock WHERE queue = 'q';
+--> 100
