@@ -1,4 +1,5 @@
 -- The rules of settling, through every call that implements them.
+-- The acks are ack, ack_batch, ack_jobs, ack_with_results and settle_batch. _every_call.sql lists the other calls.
 BEGIN;
 SELECT plan(24);
 \ir ../clock.sql
