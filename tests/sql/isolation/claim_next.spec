@@ -20,3 +20,5 @@ permutation a_begin a_claim b_one b_one b_one a_commit
 permutation a_limit a_claim a_claim a_begin a_claim b_all a_commit b_all
 permutation a_share a_begin a_claim b_one a_commit b_all
 permutation a_claim a_claim a_begin a_ack b_ack a_commit
+# Both lanes have a row by the second transaction, and each call updates only its own.
+permutation a_begin a_claim b_one a_commit a_begin a_claim b_one a_commit

@@ -111,7 +111,7 @@ SELECT is(
 SELECT is(pg_temp.effect($$ alkstore.next_due('q') IS NOT NULL $$), 'true, untouched', '[next-due] a read writes nothing');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.debounce('q', 'a', '1', serial_key => 'k', delay_s => 100), alkstore.debounce('q', 'b', '2', serial_key => 'k', delay_s => 10);
+SELECT alkstore.debounce('q', 'a', '1', serial_key => 'debounce=k', delay_s => 100), alkstore.debounce('q', 'b', '2', serial_key => 'debounce=k', delay_s => 10);
 SELECT pg_temp.advance(10);
 SELECT count(*) FROM alkstore.claim('q', 'w');  -- blocks the second job
 SELECT is(alkstore.next_due('q') - alkstore._now(), '90 s', '[next-due] a delayed job that is blocked behind its serial_key is not due');

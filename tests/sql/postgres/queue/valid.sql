@@ -1,4 +1,5 @@
 -- Which claims are valid, through every call that takes one.
+-- The acks are ack, ack_batch, ack_jobs, ack_with_results and settle_batch. _every_call.sql lists the other calls.
 BEGIN;
 SELECT plan(2);
 \ir ../clock.sql

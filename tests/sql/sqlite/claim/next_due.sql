@@ -169,6 +169,6 @@ SELECT total_changes() - changes FROM before;
 --> 0
 
 -- [next-due] a delayed job that is blocked behind its serial_key is not due
-INSERT INTO alkstore_debounce(queue, unique_key, payload, serial_key, delay_s) VALUES ('q', 'a', '1', 'k', 100), ('q', 'b', '2', 'k', 10);
+INSERT INTO alkstore_debounce(queue, unique_key, payload, serial_key, delay_s) VALUES ('q', 'a', '1', 'debounce=k', 100), ('q', 'b', '2', 'debounce=k', 10);
 SELECT next_due - now FROM alkstore_next_due, test_clock WHERE queue = 'q';
 --> 100
