@@ -100,16 +100,16 @@ BEGIN
           _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent,
           _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed,
           _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until,
-          _find_erasable, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children, _give_up_on_ring,
-          _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child, _has_pauses,
-          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead, _is_of_tenant,
-          _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _lane_key,
-          _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_to_end,
-          _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope,
-          _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn,
-          _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch,
-          _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _pick,
-          _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares,
+          _find_erasable, _find_limit, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children,
+          _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
+          _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead,
+          _is_of_tenant, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
+          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
+          _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested,
+          _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to,
+          _move_turn, _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now,
+          _open_batch, _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
+          _pick, _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares,
           _pick_slowly, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants,
           _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
           _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
@@ -1442,6 +1442,23 @@ WHERE NOT l.inherited OR (
   SELECT (p.concurrency, p.rate, p.per_s) IS NOT DISTINCT FROM (l.concurrency, l.rate, l.per_s)
   FROM @alkstore@._queue_limit p WHERE p.queue = split_part(l.queue, '/tenant=', 1) || '/tenant=');
 
+-- Returns the row of that name, if there is one, and its ctid as `place`. Call it in FROM, where it is inlined.
+--
+-- Each claim leaves a version of the row, and an old snapshot keeps them all. The index lists them by their place in
+-- the table, so the newest is normally the last, and a backward scan reads no other. With = instead of BETWEEN, the
+-- planner would drop the ORDER BY and scan forward.
+CREATE OR REPLACE FUNCTION @alkstore@._find_limit(name text)
+RETURNS TABLE (
+  place tid, whole @alkstore@._queue_limit, concurrency bigint, rate bigint, per_s bigint, held bigint[],
+  inherited boolean)
+LANGUAGE sql STABLE
+AS $$
+  SELECT l.ctid, l, l.concurrency, l.rate, l.per_s, l.held, l.inherited FROM @alkstore@._queue_limit l
+  WHERE l.queue BETWEEN name AND name
+  ORDER BY l.queue DESC
+  LIMIT 1
+$$;
+
 -- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
 CREATE OR REPLACE FUNCTION @alkstore@._limit_key(queue text) RETURNS bigint
 LANGUAGE sql STABLE
@@ -1632,12 +1649,14 @@ Example:
 CREATE OR REPLACE FUNCTION @alkstore@._may_prefetch_slots(queue text) RETURNS boolean
 LANGUAGE plpgsql STABLE
 AS $$
+DECLARE
+  shared_name text := @alkstore@._shared_name(queue);
 BEGIN
   IF current_setting('alkstore._prefetch_slots', true) IS DISTINCT FROM 'on' THEN
     RETURN false;
   END IF;
-  RETURN (SELECT l.rate FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(_may_prefetch_slots.queue)) IS NULL AND coalesce(
-    (SELECT l.rate IS NULL FROM @alkstore@._queue_limit l WHERE l.queue = _may_prefetch_slots.queue AND NOT l.inherited),
+  RETURN (SELECT l.rate FROM @alkstore@._find_limit(shared_name) l) IS NULL AND coalesce(
+    (SELECT l.rate IS NULL FROM @alkstore@._find_limit(queue) l WHERE NOT l.inherited),
     (SELECT l.rate IS NULL FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._base_queue(_may_prefetch_slots.queue) || '/tenant='),
     true);
 END $$;
@@ -1698,14 +1717,14 @@ BEGIN
     END IF;
   ELSE
     IF limit_row IS NULL THEN  -- the tenant may have been given limits during the wait
-      limit_row := (SELECT q.ctid FROM @alkstore@._queue_limit q WHERE q.queue = _admit_shared.queue);
+      limit_row := (SELECT q.place FROM @alkstore@._find_limit(queue) q);
     END IF;
     SELECT a.wanted, a.limit_row, a.moment, a.held, a.reason INTO wanted, limit_row, moment, held, reason
     FROM @alkstore@._admit(queue, capacity, asked, limit_row) a;
   END IF;
   SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
   IF shared.queue IS DISTINCT FROM name THEN
-    shared_row := (SELECT q.ctid FROM @alkstore@._queue_limit q WHERE q.queue = name);
+    shared_row := (SELECT q.place FROM @alkstore@._find_limit(name) q);
     SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
   END IF;
   IF wanted > 0 AND shared_row IS NOT NULL THEN
@@ -1725,13 +1744,13 @@ CREATE OR REPLACE FUNCTION @alkstore@._wake_freed(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  base text;
+  shared_name text;
 BEGIN
   IF strpos(queue, '/tenant=') > 0 AND pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') > 0 THEN
-    SELECT @alkstore@._base_queue(_wake_freed.queue) INTO base
-    FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(_wake_freed.queue) AND l.concurrency IS NOT NULL;
+    shared_name := @alkstore@._shared_name(queue);
+    PERFORM FROM @alkstore@._find_limit(shared_name) l WHERE l.concurrency IS NOT NULL;
     IF FOUND THEN
-      base := @alkstore@._wake(base);
+      PERFORM @alkstore@._wake(@alkstore@._base_queue(queue));
     END IF;
   END IF;
   RETURN @alkstore@._wake(queue);
@@ -1744,8 +1763,9 @@ END $$;
 --   for it, and claim_with_capacity does not wait. Then the rows of lapsed claims in _job, skipping locked ones, and the queue's
 --   row in _queue_limit.
 --
--- Each claim leaves a version of that row, and an old snapshot keeps them all. A lookup by queue name reads every version, so a
--- claim makes one, and then uses the row's ctid. A write also checks the name, with IS NOT DISTINCT FROM, which cannot use the index.
+-- A plain lookup by queue name reads every version of that row that an old snapshot keeps. A claim therefore calls
+-- _find_limit (set_limit.sql), and then uses the row's ctid. A write also checks the name, with IS NOT DISTINCT FROM,
+-- which cannot use the index.
 --
 -- A tenant's queue (tenants.sql) without limits of its own has those of its prefix. Its first claim copies them into an inherited
 -- row, and the first claim after a change updates that row. set_limit therefore locks one queue, however many tenants there are.
@@ -1895,7 +1915,7 @@ BEGIN
 
   SELECT * INTO l FROM @alkstore@._queue_limit q WHERE q.ctid = limit_row;
   IF l.queue IS DISTINCT FROM _admit.queue THEN  -- the row was replaced, and its place may even have been reused
-    limit_row := (SELECT q.ctid FROM @alkstore@._queue_limit q WHERE q.queue = _admit.queue);
+    limit_row := (SELECT q.place FROM @alkstore@._find_limit(queue) q);
     SELECT * INTO l FROM @alkstore@._queue_limit q WHERE q.ctid = limit_row;
   END IF;
   IF is_tenant AND @alkstore@._is_outdated(l, of_prefix) THEN
@@ -1905,7 +1925,7 @@ BEGIN
       wanted := 0::bigint;
     ELSIF @alkstore@._is_outdated(l, of_prefix) THEN
       PERFORM @alkstore@._store_limit(queue, of_prefix.concurrency, of_prefix.rate, of_prefix.per_s, true, l);
-      limit_row := (SELECT q.ctid FROM @alkstore@._queue_limit q WHERE q.queue = _admit.queue);
+      limit_row := (SELECT q.place FROM @alkstore@._find_limit(queue) q);
       SELECT * INTO l FROM @alkstore@._queue_limit q WHERE q.ctid = limit_row;
     END IF;
   END IF;
@@ -1977,17 +1997,19 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   limit_row tid;
+  shared_name text;
   shared_row tid;
   own record;
 BEGIN
-  SELECT l.ctid INTO limit_row FROM @alkstore@._queue_limit l WHERE l.queue = name;
+  SELECT l.place INTO limit_row FROM @alkstore@._find_limit(name) l;
   IF NOT FOUND AND strpos(name, '/tenant=') = 0 THEN  -- a tenant may inherit limits
     RETURN ROW(wanted, NULL, NULL, moment, NULL, NULL, NULL)::@alkstore@._admission;
   END IF;
   IF wanted > capacity AND @alkstore@._may_prefetch_slots(name) THEN
     capacity := wanted;
   END IF;
-  SELECT l.ctid INTO shared_row FROM @alkstore@._queue_limit l WHERE l.queue = @alkstore@._shared_name(name);
+  shared_name := @alkstore@._shared_name(name);
+  SELECT l.place INTO shared_row FROM @alkstore@._find_limit(shared_name) l;
   IF FOUND THEN
     RETURN @alkstore@._admit_shared(name, capacity, wanted, limit_row, shared_row);
   END IF;
@@ -4069,9 +4091,10 @@ AS $$ SELECT pages > 25 * queues + 3 * jobs $$;
 --   locked   Jobs that concurrent claims are taking. A few for each client are normal and need no action.
 -- Approach: the claim measures its scan with the server's page and row counters, which unlike a timer do not depend on load.
 --   After a long scan, it removes the expired jobs from the index and saves its position in a mark. The session's claims start
---   at the mark for the rest of the current second.
+--   at the mark for the rest of the second in which the scan ended.
 -- Bound: a claim removes at most 10,000 expired jobs. While its claims find jobs after the mark, a session passes the dead entries
---   only once a second. In exchange, it may overlook a job that becomes ready before the mark until the second ends.
+--   only once a second. Until the second ends, it may therefore overlook a job that becomes ready before the mark, or
+--   that became due during the scan.
 
 -- Counts the pages of _job and its ready and due indexes that this session has read. Only differences are meaningful.
 CREATE OR REPLACE FUNCTION @alkstore@._pages_read() RETURNS bigint
@@ -4193,7 +4216,8 @@ BEGIN
     IF due <> '{}' THEN  -- claims that start at a mark read only the ready index, so promote all due jobs
       PERFORM @alkstore@._promote(queue, moment, 0);
     END IF;
-    PERFORM @alkstore@._set_mark(queue, moment, picked[cardinality(picked)]);
+    -- The scan may have outlasted the second of `moment`, and a mark for that second would never be used.
+    PERFORM @alkstore@._set_mark(queue, @alkstore@._now(), picked[cardinality(picked)]);
   END IF;
 END $$;
 
@@ -4566,7 +4590,7 @@ BEGIN
 END $$;
 
 -- Picks like the fast path, but starts after the session's mark (walk.sql), if the queue has one from this second. It
--- does not check the due index, because the claim that set the mark promoted the jobs that are due in this second.
+-- does not check the due index, because the claim that set the mark promoted the jobs that were due when it began.
 CREATE OR REPLACE FUNCTION @alkstore@._pick_after_mark(
   queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
   OUT picked @alkstore@._picked)
@@ -4601,6 +4625,7 @@ BEGIN
     picked := @alkstore@._pick_in_rounds(queue, moment, wanted, picked.ids, mark, pages, NULL, capacity, idle);
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it waits for 8 pages more than the 2 for each job.
+  -- The mark keeps its second. If it were renewed here, the jobs before it could be skipped forever.
   jobs := cardinality(picked.ids);
   IF jobs > 0 AND picked.refused IS NULL AND @alkstore@._pages_read() - pages > 8 + 2 * jobs THEN
     PERFORM @alkstore@._set_mark(queue, moment, picked.ids[jobs]);
@@ -7141,6 +7166,7 @@ DECLARE
   moment timestamptz := @alkstore@._now();
   ready_since timestamptz;
   due timestamptz;
+  name text;
   l @alkstore@._queue_limit%ROWTYPE;
 BEGIN
   -- The size check is explained in pause.sql.
@@ -7171,7 +7197,10 @@ BEGIN
   IF due IS NULL OR pg_relation_size('@alkstore@._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  FOR l IN SELECT * FROM @alkstore@._current_limits c WHERE c.queue IN (next_due.queue, @alkstore@._shared_name(next_due.queue)) LOOP
+  FOREACH name IN ARRAY ARRAY[queue, @alkstore@._shared_name(queue)] LOOP
+    -- A backward scan, as in _find_limit (set_limit.sql).
+    SELECT * INTO l FROM @alkstore@._current_limits c WHERE c.queue BETWEEN name AND name ORDER BY c.queue DESC LIMIT 1;
+    CONTINUE WHEN NOT FOUND;
     due := greatest(due, @alkstore@._opens_at(l));
   END LOOP;
   RETURN due;
@@ -10408,9 +10437,7 @@ BEGIN
   END IF;
   FOR own IN
     SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
-    LEFT JOIN LATERAL (
-      SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held
-      FROM @alkstore@._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
+    LEFT JOIN LATERAL @alkstore@._find_limit(u.name) l ON true
   LOOP
     IF own.name = base THEN
       EXIT WHEN coalesce(own.concurrency, own.rate) IS NOT NULL;
@@ -10571,7 +10598,7 @@ BEGIN
   IF @alkstore@._has_pauses() AND @alkstore@._is_paused(base) THEN
     RETURN;
   END IF;
-  PERFORM FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+  PERFORM FROM @alkstore@._find_limit('__alkstore_shared_' || base) l;
   is_shared := FOUND;
   IF is_shared AND NOT @alkstore@._take_turn(base, may_block) THEN  -- first, so that all workers use the same lane
     RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, 'locked');
@@ -10661,8 +10688,8 @@ DECLARE
 BEGIN
   jobs := missing;
   IF is_shared THEN
-    SELECT l AS whole, l.ctid AS place, l.rate IS NOT NULL AS has_rate INTO shared
-    FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || base;
+    SELECT l.whole, l.place, l.rate IS NOT NULL AS has_rate INTO shared
+    FROM @alkstore@._find_limit('__alkstore_shared_' || base) l;
     free := @alkstore@._allowance(shared.whole, CASE WHEN shared.has_rate THEN capacity END, @alkstore@._now());
     shared_row := shared.place;
     shared_held := free.held;

@@ -11,6 +11,7 @@ DECLARE
   moment timestamptz := alkstore._now();
   ready_since timestamptz;
   due timestamptz;
+  name text;
   l alkstore._queue_limit%ROWTYPE;
 BEGIN
   -- The size check is explained in pause.sql.
@@ -41,7 +42,10 @@ BEGIN
   IF due IS NULL OR pg_relation_size('alkstore._queue_limit'::regclass, 'main') = 0 THEN
     RETURN due;
   END IF;
-  FOR l IN SELECT * FROM alkstore._current_limits c WHERE c.queue IN (next_due.queue, alkstore._shared_name(next_due.queue)) LOOP
+  FOREACH name IN ARRAY ARRAY[queue, alkstore._shared_name(queue)] LOOP
+    -- A backward scan, as in _find_limit (set_limit.sql).
+    SELECT * INTO l FROM alkstore._current_limits c WHERE c.queue BETWEEN name AND name ORDER BY c.queue DESC LIMIT 1;
+    CONTINUE WHEN NOT FOUND;
     due := greatest(due, alkstore._opens_at(l));
   END LOOP;
   RETURN due;

@@ -63,7 +63,7 @@ BEGIN
 END $$;
 
 -- Picks like the fast path, but starts after the session's mark (walk.sql), if the queue has one from this second. It
--- does not check the due index, because the claim that set the mark promoted the jobs that are due in this second.
+-- does not check the due index, because the claim that set the mark promoted the jobs that were due when it began.
 CREATE OR REPLACE FUNCTION alkstore._pick_after_mark(
   queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
   OUT picked alkstore._picked)
@@ -98,6 +98,7 @@ BEGIN
     picked := alkstore._pick_in_rounds(queue, moment, wanted, picked.ids, mark, pages, NULL, capacity, idle);
   END IF;
   -- Moving the mark costs about as much as reading a few pages, so it waits for 8 pages more than the 2 for each job.
+  -- The mark keeps its second. If it were renewed here, the jobs before it could be skipped forever.
   jobs := cardinality(picked.ids);
   IF jobs > 0 AND picked.refused IS NULL AND alkstore._pages_read() - pages > 8 + 2 * jobs THEN
     PERFORM alkstore._set_mark(queue, moment, picked.ids[jobs]);

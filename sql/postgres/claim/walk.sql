@@ -9,9 +9,10 @@
 --   locked   Jobs that concurrent claims are taking. A few for each client are normal and need no action.
 -- Approach: the claim measures its scan with the server's page and row counters, which unlike a timer do not depend on load.
 --   After a long scan, it removes the expired jobs from the index and saves its position in a mark. The session's claims start
---   at the mark for the rest of the current second.
+--   at the mark for the rest of the second in which the scan ended.
 -- Bound: a claim removes at most 10,000 expired jobs. While its claims find jobs after the mark, a session passes the dead entries
---   only once a second. In exchange, it may overlook a job that becomes ready before the mark until the second ends.
+--   only once a second. Until the second ends, it may therefore overlook a job that becomes ready before the mark, or
+--   that became due during the scan.
 
 -- Counts the pages of _job and its ready and due indexes that this session has read. Only differences are meaningful.
 CREATE OR REPLACE FUNCTION alkstore._pages_read() RETURNS bigint
@@ -133,6 +134,7 @@ BEGIN
     IF due <> '{}' THEN  -- claims that start at a mark read only the ready index, so promote all due jobs
       PERFORM alkstore._promote(queue, moment, 0);
     END IF;
-    PERFORM alkstore._set_mark(queue, moment, picked[cardinality(picked)]);
+    -- The scan may have outlasted the second of `moment`, and a mark for that second would never be used.
+    PERFORM alkstore._set_mark(queue, alkstore._now(), picked[cardinality(picked)]);
   END IF;
 END $$;

@@ -27,6 +27,23 @@ WHERE NOT l.inherited OR (
   SELECT (p.concurrency, p.rate, p.per_s) IS NOT DISTINCT FROM (l.concurrency, l.rate, l.per_s)
   FROM alkstore._queue_limit p WHERE p.queue = split_part(l.queue, '/tenant=', 1) || '/tenant=');
 
+-- Returns the row of that name, if there is one, and its ctid as `place`. Call it in FROM, where it is inlined.
+--
+-- Each claim leaves a version of the row, and an old snapshot keeps them all. The index lists them by their place in
+-- the table, so the newest is normally the last, and a backward scan reads no other. With = instead of BETWEEN, the
+-- planner would drop the ORDER BY and scan forward.
+CREATE OR REPLACE FUNCTION alkstore._find_limit(name text)
+RETURNS TABLE (
+  place tid, whole alkstore._queue_limit, concurrency bigint, rate bigint, per_s bigint, held bigint[],
+  inherited boolean)
+LANGUAGE sql STABLE
+AS $$
+  SELECT l.ctid, l, l.concurrency, l.rate, l.per_s, l.held, l.inherited FROM alkstore._queue_limit l
+  WHERE l.queue BETWEEN name AND name
+  ORDER BY l.queue DESC
+  LIMIT 1
+$$;
+
 -- The key of the advisory lock that serializes a limited queue's claims. The table's OID separates installations in one database.
 CREATE OR REPLACE FUNCTION alkstore._limit_key(queue text) RETURNS bigint
 LANGUAGE sql STABLE

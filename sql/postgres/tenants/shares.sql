@@ -106,9 +106,7 @@ BEGIN
   END IF;
   FOR own IN
     SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
-    LEFT JOIN LATERAL (
-      SELECT q.ctid AS place, q AS whole, q.concurrency, q.rate, q.per_s, q.held
-      FROM alkstore._queue_limit q WHERE q.queue = u.name OFFSET 0) l ON true
+    LEFT JOIN LATERAL alkstore._find_limit(u.name) l ON true
   LOOP
     IF own.name = base THEN
       EXIT WHEN coalesce(own.concurrency, own.rate) IS NOT NULL;

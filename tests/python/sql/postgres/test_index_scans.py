@@ -19,6 +19,7 @@ from tests.python.helpers.postgres_costs import (
     DELAYED,
     EXPIRED,
     NEXT_DUE,
+    PREPARE,
     READY,
     Session,
 )
@@ -118,6 +119,42 @@ def test_an_old_snapshot_does_not_make_claims_expensive(session: Session) -> Non
     per_claim(session, 1)
     session.advance(1)
     assert session.pages(CLAIM) <= 2 * free
+
+
+@pytest.mark.parametrize(
+    ("limit", "queue", "claimed"),
+    [
+        ("set_limit('q', 99)", "q", "q"),
+        ("set_limit('q/tenant=', 99)", "q/tenant=a", "q/tenant=a"),
+        ("set_shared_limit('q', 99)", "q/tenant=a", "q"),
+    ],
+)
+def test_old_versions_of_a_limit_are_not_read(
+    session: Session, limit: str, queue: str, claimed: str
+) -> None:
+    work = "SELECT alkstore.ack(queue, job_id, attempt) FROM alkstore.{}"
+    calls = [
+        work.format(f"claim('{queue}', 'w', 2)"),
+        work.format(f"claim_next('{claimed}', 'w', 2, capacity => 1)"),
+        f"SELECT alkstore.next_due('{queue}')",
+    ]
+    session.run(f"SELECT alkstore.{limit}")
+    session.run(f"SELECT alkstore.enqueue_batch('{queue}', '{list(range(100))}')")
+    free = [session.cost(call) for call in calls]
+    with old_snapshot(session.url):
+        session.run("""
+            DO $$
+            DECLARE
+              place tid := (SELECT ctid FROM alkstore._queue_limit WHERE held <> '{}');
+            BEGIN
+              SET LOCAL enable_seqscan = off;
+              FOR n IN 1..5000 LOOP
+                UPDATE alkstore._queue_limit SET held = held WHERE ctid = place
+                RETURNING ctid INTO place;
+              END LOOP;
+            END $$""")
+        added = [session.cost(call) - pages for call, pages in zip(calls, free, strict=True)]
+    assert max(added) < 30, added
 
 
 def clutter(session: Session, kind: dict[str, str]) -> None:
@@ -252,6 +289,44 @@ def claim(session: Session, n: int = 1, queue: str = "q") -> list[int]:
 
 def enqueue(session: Session, payload: int, options: str, queue: str = "q") -> None:
     session.run(f"SELECT alkstore.enqueue('{queue}', '{payload}', {options})")
+
+
+@contextmanager
+def slow_scan(session: Session) -> Iterator[None]:
+    """Begin the next second as soon as the block has read from the ready index."""
+    entries = "pg_stat_get_xact_tuples_returned('alkstore._job_ready'::regclass)"
+    with session.connection.transaction():
+        [(before,)] = session.run(f"SELECT {entries}")
+        session.run(f"""
+            CREATE OR REPLACE FUNCTION alkstore._now() RETURNS timestamptz LANGUAGE sql VOLATILE
+            AS $$ SELECT to_timestamp({session.now} + ({entries} > {before})::int) $$""")
+        yield
+        session.run(PREPARE)
+    session.advance(1)
+
+
+def test_a_scan_that_outlasts_its_second_shortens_the_next_claims(session: Session) -> None:
+    """[claim-order] A job that became due during the scan is claimed when no other is left."""
+    with old_snapshot(session.url):
+        clutter(session, READY)
+        session.store(READY, 12)
+        enqueue(session, 2, "delay_s => 1")
+        with slow_scan(session):
+            assert claim(session) == [1]
+        session.run("SELECT alkstore.enqueue('other', '1'), alkstore.claim('other', 'w')")  # plans
+        assert max(session.costs(CLAIM, 11)) < 200
+        assert claim(session) == [2]
+
+
+def test_a_slow_scan_from_the_mark_does_not_renew_it(marked: Session) -> None:
+    """[claim-order] Otherwise a job before the mark could be skipped forever."""
+    with old_snapshot(marked.url):
+        clutter(marked, READY)
+        marked.store(READY, 2)
+        enqueue(marked, 9, "priority => 9")
+        with slow_scan(marked):
+            assert claim(marked) == [1]
+        assert claim(marked) == [9]
 
 
 def test_a_claim_from_the_mark_is_cheap(marked: Session) -> None:
