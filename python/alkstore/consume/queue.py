@@ -51,6 +51,7 @@ def consume(
                 while not stop.is_set():
                     claimers.release_unseen(session)
                     if not claimers.due():
+                        claimers.defer()
                         wakeup.wait(claimers.due_in_s())
                     elif claimers.poll(session, [claimer], will_write=False):
                         n = 1 if claimer.is_limited else batch

@@ -12,6 +12,7 @@ from operator import attrgetter
 from ..calls import FETCH_BYTES
 from ..engines.notifier import Subscription
 from ..engines.retries import Backoff
+from .cooldown import Cooldown
 from .maintenance import QueueActivity
 from .tenants import Tenants
 
@@ -35,6 +36,7 @@ class Claimer:
         self.activity = activity
         self.is_tenant = is_tenant  # the tenant for notices, which has no subscription of its own
         self.tenants = Tenants(queue)
+        self.cooldown = Cooldown(queue)
         self.single: str | None = None  # the queue for the next claim, while `tenants` is isolated
         self.jobs = 0.0  # its progress on the rotation's clock
         self.is_due = False
@@ -151,6 +153,7 @@ class Rotation:
 
     def __init__(self) -> None:
         self.due: dict[Claimer, None] = {}  # an ordered set
+        self.resumes_at = inf  # the first end of a cooldown that kept a queue out of `upcoming`
         self._clock = 0.0  # the most jobs that any queue has had before a claim
 
     def add(self, claimer: Claimer) -> None:
@@ -164,7 +167,12 @@ class Rotation:
 
     def upcoming(self, now: float, paused: Container[str]) -> list[Claimer]:
         # This runs in every round, with perhaps hundreds of queues, so it avoids a call for each.
-        due = [c for c in self.due if c.single or c.queue not in paused] if paused else [*self.due]
+        due = [c for c in self.due if c.cooldown.until <= now]
+        self.resumes_at = inf
+        if len(due) < len(self.due):
+            self.resumes_at = min([c.cooldown.until for c in self.due if c.cooldown.until > now])
+        if paused:
+            due = [c for c in due if c.single or c.queue not in paused]
         if len(due) <= 1:
             return due
         due.sort(key=_BY_WAIT)

@@ -2,7 +2,7 @@
 
 import sys
 import time
-from collections import Counter
+from collections import Counter, defaultdict
 from contextlib import ExitStack, contextmanager
 from types import SimpleNamespace
 from unittest.mock import Mock
@@ -12,7 +12,7 @@ import pytest
 
 import alkstore
 from alkstore import Worker
-from alkstore.calls import Round
+from alkstore.calls import Round, RoundResult
 from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.calls.rows import LIMITED, PAYLOAD, QUEUE
 from alkstore.consume import tenant_listing
@@ -212,7 +212,7 @@ def test_held_tenants_do_not_cause_a_call_each(store, asked):
 def test_a_tenant_that_an_executor_pauses_gets_no_claim_and_holds_no_other(local):
     state, asked = Simulation(local, ["q"]).state, []
     state._record_listing(["q/tenant=a", "q/tenant=b"], time.monotonic())
-    session = SimpleNamespace(run_round=lambda work: asked.append(work) or ([], {}, {}))
+    session = SimpleNamespace(run_round=lambda work: asked.append(work) or RoundResult([], {}, {}))
     for _ in range(2):
         state.request(session, divide(5, 5, state.due({"q/tenant=a"}), 0), Round({}))
     assert [(*work.wanted, *work.with_tenants) for work in asked] == [("q/tenant=b",), ("q",)]
@@ -228,6 +228,10 @@ def test_a_busy_tenant_and_a_new_one_are_served_among_hundreds_of_held_ones(stor
         queue.tenant("busy").enqueue_batch(range(200))
         queue.tenant("new").enqueue(1)
         until(lambda: len(served) == 651)
+
+
+def job_row(queue, limited):
+    return defaultdict(int, {QUEUE: queue, PAYLOAD: "1", LIMITED: limited})
 
 
 class Simulation:
@@ -246,9 +250,10 @@ class Simulation:
             rows = []
             for queue, (n, _) in work.wanted.items():
                 claims.append(queue)
-                rows += [{QUEUE: queue, PAYLOAD: "1", LIMITED: True}] * min(n, limit)
+                rows += [job_row(queue, limited=True)] * min(n, limit)
             jobs.update(row[QUEUE] for row in rows)
-            return rows, {q: "limit" for q, (n, _) in work.wanted.items() if n > limit}, {}
+            stops = {q: "limit" for q, (n, _) in work.wanted.items() if n > limit}
+            return RoundResult(rows, stops, {})
 
         for _ in range(rounds):
             shares = divide(50, 50, self.state.due(), 100_000)
@@ -276,8 +281,9 @@ def test_a_queue_whose_claims_reach_a_bound_keeps_its_share_unless_it_is_searchi
     def run_round(work):
         sizes = {q: min(n, bound) if q == "a" else n for q, (n, _) in work.wanted.items()}
         jobs.update(sizes)
-        rows = [{QUEUE: q, PAYLOAD: "1", LIMITED: False} for q in Counter(sizes).elements()]
-        return rows, {q: "more" for q, (n, _) in work.wanted.items() if n > sizes[q]}, {}
+        rows = [job_row(q, limited=False) for q in Counter(sizes).elements()]
+        stops = {q: "more" for q, (n, _) in work.wanted.items() if n > sizes[q]}
+        return RoundResult(rows, stops, {})
 
     for _ in range(1000):
         shares = divide(101, 1, state.due(), 100_000)
