@@ -12,12 +12,14 @@ import pytest
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.proxy import Proxy
 from tests.python.helpers.languages import ENVIRONMENT, ROOT, output, snippet
+from tests.python.helpers.slow_claims import slow_claims
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute, is_gone, running
 
 on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
 NEVER_MS = 3_600_000
+ENDLESS_COOLDOWN = {"NODE_OPTIONS": "--import=data:text/javascript,performance.now=()=>0"}
 
 # Posts each job to the test. The text of the answer becomes the job's progress.
 PROBE = """
@@ -367,3 +369,47 @@ def test_a_missing_grant_or_a_bad_option_ends_the_worker(roles, start):
     ]:
         assert message in worker.communicate(timeout=60)[1]
         assert worker.returncode == 1
+
+
+@on_postgres
+def test_a_cooldown_delays_claims_but_no_heartbeat_ack_or_shutdown(
+    target, store, clock, receiver, start
+):
+    webhooks = store.queue("webhooks", visibility_timeout_s=1)
+    with slow_claims(target, "webhooks"):
+        first = webhooks.enqueue(1)
+        worker = start(env=ENDLESS_COOLDOWN, concurrency=4)
+        request = receiver.next()
+        second = webhooks.enqueue(2)
+        before = webhooks.get_job(first).claim_expires_at
+        clock.advance(1)
+        until(lambda: webhooks.get_job(first).claim_expires_at > before)
+        request.answer(200)
+        until(lambda: is_gone(webhooks, first))
+        assert webhooks.get_job(second).attempts == 0
+        assert "claiming less often" in shut_down(worker)
+
+
+@on_postgres
+@pytest.mark.parametrize("backlog", ["plain", "serial_key", "limit"])
+def test_a_cooldown_does_not_delay_a_backlog(target, webhooks, receiver, start, backlog):
+    if backlog == "limit":
+        webhooks.set_limit(concurrency=1)
+    with slow_claims(target, "webhooks"):
+        for number in range(6):
+            webhooks.enqueue(number, serial_key="key" if backlog == "serial_key" else None)
+        worker = start(env=ENDLESS_COOLDOWN, concurrency=2)
+        for _ in range(6):
+            receiver.next().answer(200)
+        assert shut_down(worker).count("claiming less often") <= 1
+
+
+@on_postgres
+@pytest.mark.parametrize("dump", [True, False])
+def test_a_cooldown_needs_dead_rows_and_ends_by_itself(target, webhooks, receiver, start, dump):
+    with slow_claims(target, "webhooks", dump=dump):
+        worker = start(concurrency=4, pollMs=NEVER_MS)
+        for number in range(2):
+            webhooks.enqueue(number)
+            receiver.next().answer(200)
+        assert shut_down(worker).count("claiming less often") == int(dump)

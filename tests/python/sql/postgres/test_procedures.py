@@ -11,6 +11,7 @@ import pytest
 import alkstore
 from tests.harness import releases
 from tests.python.helpers.roles import Roles
+from tests.python.helpers.slow_claims import slow_claims
 
 pytestmark = pytest.mark.slow
 
@@ -64,3 +65,14 @@ def test_earlier_copies_keep_working_and_can_be_replaced(pg_url):
                 connection.execute(script)
                 connection.execute(f"CALL {call}")
             assert connection.execute("TABLE alkstore.jobs").fetchall() == []
+
+
+@pytest.mark.parametrize("dump", [True, False])
+def test_run_jobs_reports_a_cooldown_only_beside_an_old_snapshot(pg_url, dump):
+    with closing(Roles(pg_url)) as roles:
+        roles.owner.execute(HANDLER)
+        url, warnings = roles.create("worker"), []
+        with psycopg.connect(url, autocommit=True) as worker, slow_claims(pg_url, "q", dump=dump):
+            worker.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
+            worker.execute("CALL alkstore.run_jobs('q', 'handle', for_s => 2)")
+    assert ["claiming less often" in each for each in warnings] == ([True] if dump else [])
