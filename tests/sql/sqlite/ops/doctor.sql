@@ -168,6 +168,21 @@ VALUES ('q', 1, 1, '550 1041 9:30 a@b.de'), ('q', 2, 1, '550 8f14e 10:31 c@d.de'
 SELECT detail FROM alkstore_doctor WHERE finding = 'dead letters';
 --> 3 dead jobs, 2 with an error like: 550 1041 9:30 a@b.de
 
+-- [doctor] dead letters: errors are sampled above 10,000 jobs in a queue and its tenants, and the totals stay exact
+WITH RECURSIVE numbers(n) AS (SELECT 1 UNION ALL SELECT n + 1 FROM numbers WHERE n < 31000)
+INSERT INTO __alkstore_dead_job (
+  id, queue, last_error, prune_at,
+  payload, priority, attempts, released, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, died_at)
+SELECT
+  9000000000000000000 + n * 10000, CASE WHEN n <= 20000 THEN 'large' ELSE 'small' END || '/tenant=' || (n % 100),
+  CASE n % 4 WHEN 0 THEN 'rare' ELSE 'usual' END, CASE WHEN n > 30000 THEN 0 END,
+  '1', 0, 1, 0, 1, 300, 5, 0, 0, 0
+FROM numbers;
+SELECT subject, detail FROM alkstore_doctor WHERE subject IN ('large', 'small') ORDER BY finding, subject;
+--> large|20000 dead jobs, about 15141 with the error: usual
+--> small|10000 dead jobs, 7500 with the error: usual
+--> small|1000 dead jobs are past the retention period
+
 -- [doctor] overdue schedule: a run is over a minute late
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1'), ('t', '@every 11s', 'q', '1');
 UPDATE test_clock SET now = now + 71;
