@@ -13091,18 +13091,40 @@ flood AS (
   WHERE b.finding = 'falls behind' AND t.queue NOT IN (t.base, t.base || '/tenant=__alkstore_notices')
     AND t.claimable >= greatest(100, 0.75 * b.claimable) AND t.since < c.now - interval '5 minutes'
 ),
+buried AS NOT MATERIALIZED (
+  SELECT
+    d.id, d.queue, d.last_error,
+    CASE WHEN starts_with(d.queue, '__alkstore_outbox_') THEN d.queue ELSE split_part(d.queue, '/tenant=', 1) END AS base,
+    (d.prune_at < (SELECT c.now - interval '1 minute' FROM clock c)) IS TRUE AS is_over,
+    -- A hash below the prime 2147483647. It is quadratic, so that evenly spaced IDs get unrelated values.
+    d.id % 2147483647 * 1327217885 % 2147483647 * (d.id % 2147483647) % 2147483647 AS hash
+  FROM @alkstore@._dead_job d
+),
+dead_counts AS MATERIALIZED (
+  SELECT
+    CASE WHEN starts_with(b.queue, '__alkstore_outbox_') THEN b.queue ELSE split_part(b.queue, '/tenant=', 1) END AS queue,
+    sum(b.jobs - b.unpruned) AS total, sum(b.unpruned) AS unpruned
+  FROM (SELECT b.queue, count(*) AS jobs, count(*) FILTER (WHERE b.is_over) AS unpruned FROM buried b GROUP BY b.queue) b
+  GROUP BY 1
+),
+-- An object instead of a join, which outdated statistics could turn into one scan of the dead jobs for each queue.
+dead_totals AS MATERIALIZED (SELECT jsonb_object_agg(n.queue, n.total) AS by_queue FROM dead_counts n),
+-- The first lines of the errors. Of more than 10,000 dead jobs in a queue, the hash selects about 10,000.
 errors AS (
   SELECT
-    CASE WHEN starts_with(d.queue, '__alkstore_outbox_') THEN d.queue ELSE split_part(d.queue, '/tenant=', 1) END AS queue,
-    d.prune_at < c.now - interval '1 minute' AS is_over,
-    left(split_part(d.last_error, chr(10), 1), 4000) COLLATE "C" AS line, count(*) AS jobs, max(d.id) AS job_id
-  FROM @alkstore@._dead_job d, clock c GROUP BY 1, 2, 3
+    b.base AS queue, left(split_part(b.last_error, chr(10), 1), 4000) COLLATE "C" AS line,
+    count(*) AS jobs, max(b.id) AS job_id
+  FROM buried b
+  WHERE NOT b.is_over
+    AND b.hash * ((SELECT t.by_queue FROM dead_totals t) -> b.base)::bigint < 2147483647::bigint * 10000 /* sample_size */
+  GROUP BY 1, 2
 ),
 -- Finding a job's group is slow, so it is done for only one of the jobs that have the same first line.
 dead AS MATERIALIZED (
-  SELECT e.queue, e.is_over, min(left(e.line, 100)) AS error, max(left(e.line, 100)) AS other_error, sum(e.jobs) AS jobs
-  FROM errors e JOIN @alkstore@._jobs_by_error g ON g.job_id = e.job_id
-  GROUP BY e.queue, e.is_over, g.error_group
+  SELECT
+    e.queue, ((SELECT t.by_queue FROM dead_totals t) -> e.queue)::bigint AS total,
+    min(left(e.line, 100)) AS error, max(left(e.line, 100)) AS other_error, sum(e.jobs) AS jobs
+  FROM errors e GROUP BY e.queue, (SELECT g.error_group FROM @alkstore@._jobs_by_error g WHERE g.job_id = e.job_id)
 )
 -- Check-ins are optional. If no worker has ever checked in for the queue, one may still be running, so this is only a warning.
 SELECT
@@ -13178,20 +13200,21 @@ FROM (
   WHERE l.expires_at < c.now - interval '1 minute'  -- allow for a sweep that runs once a minute
   UNION ALL
   SELECT 'notice', 'unpruned', d.queue,
-    sum(d.jobs) || CASE sum(d.jobs) WHEN 1 THEN ' dead job is' ELSE ' dead jobs are' END || ' past the retention period'
-  FROM dead d WHERE d.is_over GROUP BY d.queue) s
+    d.unpruned || CASE d.unpruned WHEN 1 THEN ' dead job is' ELSE ' dead jobs are' END || ' past the retention period'
+  FROM dead_counts d WHERE d.unpruned > 0) s
 UNION ALL
 SELECT
   'warning', 'dead letters', d.queue, NULL,
   format(
-    CASE sum(d.jobs) WHEN 1 THEN '1 dead job, with %3$s' ELSE '%s dead jobs, %s with %s' END, sum(d.jobs), max(d.jobs),
+    CASE d.total WHEN 1 THEN '1 dead job, with %3$s' ELSE '%s dead jobs, %s with %s' END, d.total,
+    CASE WHEN sum(d.jobs) < d.total THEN 'about ' ELSE '' END || div(max(d.jobs) * d.total, sum(d.jobs)),
     (array_agg(CASE d.error WHEN d.other_error THEN 'the error: ' ELSE 'an error like: ' END || d.error ORDER BY d.jobs DESC, d.error))[1]),
   -- A loop, because Citus refuses a call for each row of a query on jobs.
   'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$s.dead_job_details WHERE queue = %2$s;'
   '  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN'
   ' FOR d IN SELECT full_queue, job_id FROM %1$s.dead_job_details WHERE queue = %2$s'
   ' LOOP PERFORM %1$s.revive(d.full_queue, d.job_id); END LOOP; END $revive$;'
-FROM dead d WHERE d.is_over IS NOT TRUE GROUP BY d.queue;
+FROM dead d GROUP BY d.queue, d.total;
 
 CREATE OR REPLACE VIEW @alkstore@._doctor_claims AS
 WITH clock AS (SELECT @alkstore@._now() AS now),

@@ -7,7 +7,7 @@ import re
 import sqlite3
 import time
 from collections.abc import Iterator, Sequence
-from contextlib import closing, contextmanager
+from contextlib import AbstractContextManager, closing, contextmanager
 from typing import Any
 
 from ..calls.arguments import is_storable
@@ -129,8 +129,11 @@ class _SqliteViews(Views):
         except UnicodeEncodeError:
             return "NULL"
 
+    def search_step(self, timeout_s: float | None) -> AbstractContextManager[None]:
+        return self.time_limit(timeout_s)
+
     @contextmanager
-    def search_step(self, timeout_s: float | None) -> Iterator[None]:
+    def time_limit(self, timeout_s: float | None) -> Iterator[None]:
         with self.snapshot():
             if timeout_s is None:
                 yield
@@ -218,13 +221,23 @@ class _PostgresViews(Views):
         try:
             with self.snapshot():
                 self.connection.execute(_FOLLOW_INDEXES)
-                if timeout_s is not None:
-                    self.connection.execute(_LOWER_TIMEOUT, {"ms": int(timeout_s * 1000)})
+                self._lower_timeout(timeout_s)
                 yield
         except Busy as error:
             if timed_out(error):
                 raise StepTimeout(*error.args) from error.__cause__
             raise
+
+    @contextmanager
+    def time_limit(self, timeout_s: float | None) -> Iterator[None]:
+        # Rolling back to the savepoint also restores the statement_timeout.
+        with self.snapshot(), self.connection.transaction(force_rollback=True):
+            self._lower_timeout(timeout_s)
+            yield
+
+    def _lower_timeout(self, timeout_s: float | None) -> None:
+        if timeout_s is not None:
+            self.connection.execute(_LOWER_TIMEOUT, {"ms": int(timeout_s * 1000)})
 
     def rows(self, sql: str, values: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
         sql = sql.replace("alkstore.", self._prefix)

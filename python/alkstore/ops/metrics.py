@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
 from itertools import accumulate, zip_longest
 from operator import add
+from time import monotonic
 from typing import Any
 
 from prometheus_client.core import (
@@ -17,9 +18,12 @@ from prometheus_client.core import (
 )
 from prometheus_client.registry import Collector
 
-from .views import COUNTS, EMPTY_STATS, Row, Views, base_queue
+from .views import COUNTS, DOCTOR_TIMEOUT, EMPTY_STATS, Row, Views, base_queue
 
 _OUTCOMES = ("done", "retried", "failed")
+
+# Doctor gets this long even if the counts have used up the time.
+_MIN_DOCTOR_S = 1.0
 
 # The upper bounds of the histogram buckets, as exponents n of 2^n ms. They are fixed, because
 # quantiles over time would be wrong if the buckets changed between scrapes.
@@ -44,15 +48,38 @@ class MetricsCollector(Collector):
         return self._read()
 
 
-def read_metrics(views: Views) -> list[Metric]:
-    """Return all metrics, read from a single snapshot of the database."""
+class ScrapedFindings:
+    """Reads the findings for successive scrapes, and repeats the last ones if doctor times out.
+
+    Without their series, Prometheus would resolve the alerts of problems that still exist.
+    """
+
+    def __init__(self) -> None:
+        self._last: list[Row] = []
+
+    def read(self, views: Views, deadline: float | None) -> list[Row]:
+        timeout_s = None if deadline is None else max(deadline - monotonic(), _MIN_DOCTOR_S)
+        found = views.findings_within(timeout_s)
+        if DOCTOR_TIMEOUT in found:
+            return [DOCTOR_TIMEOUT, *self._last]
+        self._last = found
+        return found
+
+
+def read_metrics(
+    views: Views, doctor: ScrapedFindings | None = None, deadline: float | None = None
+) -> list[Metric]:
+    """Return all metrics, read from a single snapshot of the database.
+
+    Doctor is read last, and is cancelled at `deadline` on the monotonic clock.
+    """
     with views.snapshot():
         now, queues = views.stats()
         _, workers = views.workers()
         _, activity = views.activity()
         _, streams = views.streams()
-        _, findings = views.findings()
         tasks = [*views.rows(_TASK_TOTALS, ())] if views.can_read("task_activity") else []
+        findings = (doctor or ScrapedFindings()).read(views, deadline)
     # A queue that is now empty keeps its time series, with zeros.
     stats = {row["queue"]: EMPTY_STATS for row in activity} | {row["queue"]: row for row in queues}
     kinds = Counter((row["severity"], row["finding"]) for row in findings)

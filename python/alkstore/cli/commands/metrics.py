@@ -5,6 +5,8 @@ from __future__ import annotations
 import argparse
 import sys
 from collections.abc import Callable, Iterable
+from contextvars import ContextVar
+from time import monotonic
 from typing import TYPE_CHECKING, Any
 
 from ...errors import Unavailable
@@ -21,6 +23,12 @@ if TYPE_CHECKING:
     from prometheus_client.core import Metric
 
 _DEFAULT_ADDRESS = "127.0.0.1:9464"
+_DEFAULT_SCRAPE_TIMEOUT_S = 10.0  # the same as in Prometheus
+_MAX_SCRAPE_TIMEOUT_S = 3600.0
+_QUERY_SHARE = 0.8  # of the scrape timeout; the rest is for the response
+
+# When the queries of the current request must end. A collector cannot be passed an argument.
+_deadline: ContextVar[float | None] = ContextVar("deadline", default=None)
 
 
 def register(commands: Subparsers) -> None:
@@ -49,14 +57,16 @@ def _metrics(options: argparse.Namespace) -> Iterable[str]:
     try:
         from prometheus_client import CollectorRegistry, generate_latest, make_wsgi_app
 
-        from ...ops.metrics import MetricsCollector, read_metrics, without_counts
+        from ...ops.metrics import MetricsCollector, ScrapedFindings, read_metrics, without_counts
     except ImportError as error:
         hint = "the metrics command needs the Prometheus client: pip install prometheus-client"
         raise Unavailable(f"{hint} ({error})") from error
 
+    doctor = ScrapedFindings()
+
     def read() -> list[Metric]:
         with connect_views(database, options.schema) as views:
-            return read_metrics(views)
+            return read_metrics(views, doctor, _deadline.get())
 
     cached_metrics = QueryCache(read)
     text_format, open_metrics = CollectorRegistry(), CollectorRegistry()
@@ -69,6 +79,15 @@ def _metrics(options: argparse.Namespace) -> Iterable[str]:
         return map(printable, lines) if sys.stdout.isatty() else lines
     _serve(options, _negotiate_format(make_wsgi_app(text_format), make_wsgi_app(open_metrics)))
     return []
+
+
+def _scrape_timeout_s(environ: Any) -> float:
+    """Return the timeout that the scraper announces, or the default if that is not valid."""
+    try:
+        timeout_s = float(environ["HTTP_X_PROMETHEUS_SCRAPE_TIMEOUT_SECONDS"])
+    except (KeyError, ValueError):
+        return _DEFAULT_SCRAPE_TIMEOUT_S
+    return min(timeout_s, _MAX_SCRAPE_TIMEOUT_S) if timeout_s > 0 else _DEFAULT_SCRAPE_TIMEOUT_S
 
 
 def _negotiate_format(
@@ -90,6 +109,7 @@ def _serve(options: argparse.Namespace, app: Callable[..., Any]) -> None:
     """Serve until SIGTERM or SIGINT. A failed query returns 503, so Prometheus records `up 0`."""
 
     def app_with_error_response(environ: Any, start_response: Callable[..., Any]) -> Any:
+        _deadline.set(monotonic() + _QUERY_SHARE * _scrape_timeout_s(environ))
         try:
             return app(environ, start_response)
         except expected_errors() as error:
