@@ -2,22 +2,25 @@
 
 Each poll reads `PRAGMA data_version`, which is cheap. Only after a commit, or when a job is due,
 does the notifier query the queues that have armed consumers. One read-only query covers them
-all, so unrelated commits never make a consumer take the write lock.
+all, so unrelated commits never make a consumer take the write lock. On Linux, the polls almost
+stop while nothing writes to the file.
 """
 
 from __future__ import annotations
 
 import time
-from collections.abc import Callable
-from contextlib import AbstractContextManager
+from collections.abc import Callable, Iterator
+from contextlib import AbstractContextManager, ExitStack, contextmanager
 from math import inf
 from typing import Protocol, TypeVar
 
 from ...calls import Call
 from ...calls.reserved import STREAM_PREFIX
 from ...calls.sqlite import due_in_s, last_offset, messages
+from ...target.sqlite import MEMORY
 from ..notifier import Notifier
 from ..retries import LogThrottle
+from .wal_watch import MAX_INTERVAL_S, MIN_INTERVAL_S, WalWatch, watching
 
 T = TypeVar("T")
 
@@ -27,13 +30,21 @@ class PolledSession(Protocol):
 
     def data_version(self) -> tuple[int, int]: ...
     def execute(self, call: Call[T]) -> T: ...
+    def __enter__(self) -> object: ...
+    def __exit__(self, error: type[BaseException] | None, /, *_: object) -> None: ...
 
 
-# The polling interval is this fraction of the time since work was last found: 1 ms after an idle
-# second, 10 ms after ten. A busy queue gets low latency, and a quiet one costs little. The maximum,
-# which also applies before the first job, keeps an idle process below 1% of a CPU core.
-_INTERVAL_PER_IDLE_S = 1 / 1000
-_MIN_INTERVAL_S, _MAX_INTERVAL_S = 0.0005, 0.025
+# Without a trusted watch, the polling interval is this fraction of the time since work was last
+# found. A busy queue gets low latency, and a quiet one costs little. The maximum, which also
+# applies before the first job, keeps an idle process below 1% of a CPU core.
+_INTERVAL_PER_IDLE_S = 1 / 10
+# After a commit, reported writes are ignored for this fraction of that time. Otherwise every
+# commit of a busy application would cost an idle worker a query.
+_REST_PER_IDLE_S = 1 / 1000
+
+
+def _bounded(interval_s: float) -> float:
+    return min(max(MIN_INTERVAL_S, interval_s), MAX_INTERVAL_S)
 
 
 class SqliteNotifier(Notifier):
@@ -43,29 +54,33 @@ class SqliteNotifier(Notifier):
         self,
         session: Callable[[], AbstractContextManager[PolledSession]],
         log_throttled: LogThrottle,
+        path: str,
     ) -> None:
         super().__init__(log_throttled)
         self._session = session
+        self._path = path
+        self._watch: WalWatch | None = None
         self._last_offsets: dict[str, int] = {}  # the last offset seen in each stream
         # The ID of the last message read, or None while there are no listeners.
         self._last_message_id: int | None = None
         self._must_recheck = False  # the subscriptions have changed
 
     def _serve(self) -> None:
-        with self._session() as session:
+        with self._watched_session() as session:
             last_version: tuple[int, int] | None = None
             due_at: dict[str, float] = {}  # for the queues whose next job is due later
             next_due_at = inf  # the earliest time in due_at
             last_work_at = -inf
             while True:
-                version, now = session.data_version(), time.monotonic()
+                version, now = self._poll(session), time.monotonic()
+                has_changed = version != last_version
                 # Most polls find no change, and must stay as cheap as possible.
-                if version != last_version or self._must_recheck or next_due_at <= now:
+                if has_changed or self._must_recheck or next_due_at <= now:
                     self._must_recheck = False
                     if not self._queues():
                         return
                     queues = self._armed_queues()
-                    if version == last_version:
+                    if not has_changed:
                         queues = [queue for queue in queues if due_at.get(queue, inf) <= now]
                         due_at = {queue: at for queue, at in due_at.items() if at > now}
                     else:
@@ -78,17 +93,46 @@ class SqliteNotifier(Notifier):
                         else:
                             due_at[queue] = now + due_s
                     next_due_at = min(due_at.values(), default=inf)
-                    if self._deliver_messages(session, version != last_version):
+                    if self._deliver_messages(session, has_changed):
                         last_work_at = now
                     last_version = version
                 if self._idle:
-                    interval_s = min((now - last_work_at) * _INTERVAL_PER_IDLE_S, _MAX_INTERVAL_S)
-                    time.sleep(max(_MIN_INTERVAL_S, interval_s))
+                    self._sleep(now - last_work_at, next_due_at - now, has_changed)
                 else:
                     # Every consumer is busy and needs no wake-up. Fast polling would cost them a
                     # tenth of their throughput.
-                    self._became_idle.wait(_MAX_INTERVAL_S)
+                    self._became_idle.wait(MAX_INTERVAL_S)
                     last_work_at = now
+
+    @contextmanager
+    def _watched_session(self) -> Iterator[PolledSession]:
+        with ExitStack() as stack, self._session() as session:
+            if self._path != MEMORY:
+                with session:  # delays forks, whose children would inherit an unfinished import
+                    self._watch = stack.enter_context(watching(self._path))
+            yield session
+
+    def _poll(self, session: PolledSession) -> tuple[int, int]:
+        if self._watch and self._watch.is_inherited():  # gevent's threads survive a fork
+            self._watch = None
+        if self._watch is None:
+            return session.data_version()
+        self._watch.read_writes()
+        version = session.data_version()
+        self._watch.record_poll(version)
+        return version
+
+    def _sleep(self, idle_s: float, due_s: float, has_changed: bool) -> None:
+        """Sleep until the next poll. Work was last found `idle_s` ago, and is due in `due_s`."""
+        rest_s = _bounded(idle_s * _REST_PER_IDLE_S)
+        due_s = max(due_s, rest_s)
+        interval_s = min(_bounded(idle_s * _INTERVAL_PER_IDLE_S), due_s)
+        if self._watch is None:
+            time.sleep(interval_s)
+        elif has_changed:
+            time.sleep(rest_s)
+        else:
+            self._watch.wait(due_s if self._watch.is_trusted() else interval_s)
 
     def _due_in_s(self, session: PolledSession, names: list[str]) -> dict[str, float]:
         """Return the seconds until each queue or stream has work, if any is scheduled."""
@@ -125,3 +169,5 @@ class SqliteNotifier(Notifier):
 
     def _subscriptions_changed(self) -> None:
         self._must_recheck = True
+        if watch := self._watch:
+            watch.interrupt()
