@@ -1,6 +1,6 @@
 """Compares alkstore with other job queues on this machine.
 
-    make compare                                # 25 minutes
+    python -m bench compare                     # 25 minutes
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
     python -m bench compare graphile-worker --engine postgres --only throughput --only retries

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterator
-from contextlib import ExitStack
+from contextlib import ExitStack, contextmanager
 from statistics import median
 from typing import NamedTuple
 
@@ -69,7 +69,7 @@ class Contestant:
         with self._program(self._one_job) as program:
             program.request("install")
             program.request("connect")
-            program.request("enqueue_slowly", 1, 0)
+            program.request("enqueue_at", [0], [])
         database.create(self._backlog, self._one_job)
         self._add_jobs(self._backlog, size.jobs)
         if peer.large_backlog and Contestant.large_backlog in exercises:
@@ -89,6 +89,33 @@ class Contestant:
         if round_number == 0 or exercise in (Contestant.enqueue, Contestant.throughput):
             return True
         return not self.peer.slow and exercise is not Contestant.claimed_jobs
+
+    def new_queue(self) -> str:
+        """Return the name of a new database with one job. It replaces the previous one."""
+        return self._copy(self._one_job)
+
+    @contextmanager
+    def old_snapshot(self, jobs: int) -> Iterator[str]:
+        """Yield a database with a snapshot from before the peer's worker finished so many jobs."""
+        name = self.new_queue()
+        with self._database.connect(name) as holder, self._database.connect(name) as connection:
+            if self.peer.package == "alkstore":
+                # Claims pass over a finished job's lease only after its end. Most would have ended
+                # by now, if the jobs had arrived one by one.
+                connection.execute("UPDATE alkstore._job SET visibility_timeout_s = 5")
+            self._add_jobs(name, jobs - 1)
+            holder.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
+            holder.execute("SELECT 1")
+            deadline = time.monotonic() + FILL_TIMEOUT_S
+            with self._program(name) as worker:
+                worker.request("work")
+                wait_for([worker], jobs, FILL_TIMEOUT_S)
+                while connection.execute(f"SELECT 1 FROM {self.peer.table} LIMIT 1").fetchone():
+                    if time.monotonic() > deadline:
+                        raise PeerError(f"{jobs} jobs did not finish within {FILL_TIMEOUT_S} s")
+                    time.sleep(0.05)
+            self._database.vacuum(name)
+            yield name
 
     def _program(self, name: str, workload: str = "plain") -> Program:
         return Program(self.peer, self._database.url(name), workload)
@@ -162,9 +189,9 @@ class Contestant:
         yield metrics.CPU, work.cpu_us
         yield metrics.MEMORY, work.memory_mb
 
-    def short_tasks(self) -> Measurements:
+    def short_tasks(self, workload: str = "short") -> Measurements:
         if "waiting" in self.peer.workloads:
-            work = self._work(self._copy(self._backlog), "short")
+            work = self._work(self._copy(self._backlog), workload)
             yield metrics.SHORT_RATE, work.rate
             yield metrics.SHORT_CPU, work.cpu_us
 

@@ -33,6 +33,10 @@ DJANGO_ENQUEUE = Metric("Django enqueue", "tasks/s")
 DJANGO_THROUGHPUT = Metric("Django throughput", "tasks/s")
 DJANGO_CPU = Metric("CPU time per Django task", "µs", lower_is_better=True)
 CLAIMED = Metric("measured peak", "jobs")
+WORKER_CPU = Metric("worker CPU", "% of a core", lower_is_better=True)
+SERVER_CPU = Metric("server CPU", "% of a core", lower_is_better=True)
+LATENCY = Metric("p50 latency", "ms", lower_is_better=True)
+P95_LATENCY = Metric("p95 latency", "ms", lower_is_better=True)
 
 BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, DURABLE_WAKE_UP, CPU, MEMORY]
 SHORT = [SHORT_RATE, SHORT_CPU]

@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import sqlite3
+import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
 from pathlib import Path
@@ -55,15 +56,15 @@ class Postgres:
 
     def cpu_s(self) -> float:
         """Return the CPU time of all server processes, including those that have exited."""
-        ticks = 0
+        total = 0.0
         for process in Path("/proc").glob("[0-9]*"):
             with suppress(OSError):
                 parent, *times = stat(process)
                 if process.name == str(self._postmaster):
-                    ticks += sum(times)
+                    total += process_cpu_s(process) + sum(times[2:]) / os.sysconf("SC_CLK_TCK")
                 elif parent == self._postmaster:
-                    ticks += sum(times[:2])
-        return ticks / os.sysconf("SC_CLK_TCK")
+                    total += process_cpu_s(process)
+        return total
 
 
 class Sqlite:
@@ -116,7 +117,8 @@ def temporary_databases(engine: str | None = None) -> Iterator[list[Database]]:
 
 
 def process_cpu_s(process: Path) -> float:
-    return sum(stat(process)[1:3]) / os.sysconf("SC_CLK_TCK")
+    """Read the process's CPU clock. The 10 ms ticks in /proc are too coarse for idle workers."""
+    return time.clock_gettime(~int(process.name) << 3 | 2)  # as clock_getcpuclockid() on Linux
 
 
 def stat(process: Path) -> list[int]:

@@ -39,6 +39,8 @@ class Figures(NamedTuple):
 
     @property
     def range(self) -> str:
+        if len(self.rounds) == 1:
+            return "one round"
         return f"{short(min(self.rounds))} to {short(max(self.rounds))}"
 
     def __str__(self) -> str:
@@ -49,4 +51,5 @@ def ratio(values: Sequence[float], baselines: Sequence[float] | None = None) -> 
     """Divide each value by the baseline of its own round, if any. Return the median and range."""
     baselines = [1] * len(values) if baselines is None else baselines
     ratios = [value / baseline for value, baseline in zip(values, baselines, strict=True)]
-    return f"{median(ratios):.2f} ({min(ratios):.2f} to {max(ratios):.2f})"
+    spread = "one round" if len(ratios) == 1 else f"{min(ratios):.2f} to {max(ratios):.2f}"
+    return f"{median(ratios):.2f} ({spread})"

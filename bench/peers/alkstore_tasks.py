@@ -1,12 +1,13 @@
 """alkstore's tasks layer, which validates typed arguments, on either engine."""
 
 import asyncio
+import time
 
 import alkstore
 from alkstore.tasks import App
 
 from . import CONCURRENCY
-from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
 
 
 def create_app(url, queue, handle=None):
@@ -20,7 +21,12 @@ def create_app(url, queue, handle=None):
         await asyncio.sleep(WAIT_S)
         job(at)
 
-    return app, app.task(name="job", queue=queue)(waiting if WAIT_S else job)
+    def blocking(at: float) -> None:
+        time.sleep(WAIT_S)
+        job(at)
+
+    slow = blocking if WORKLOAD == "threads" else waiting
+    return app, app.task(name="job", queue=queue)(slow if WAIT_S else job)
 
 
 def producer(url, queue):
@@ -30,7 +36,8 @@ def producer(url, queue):
 
 def work(url, handle):
     app, _ = create_app(url, QUEUES[0], handle)
-    app.worker(QUEUES, concurrency=HANDLERS or CONCURRENCY).run()
+    options = {} if WORKLOAD == "defaults" else {"concurrency": HANDLERS or CONCURRENCY}
+    app.worker(QUEUES, **options).run()
 
 
 serve(alkstore.install, producer, work)

@@ -1,7 +1,7 @@
 // graphile-worker with the batching that its documentation advises for many short jobs.
 // Its named queues run jobs serially, so task identifiers take the place of queues.
 const { Logger, makeWorkerUtils, run, runMigrations } = require("graphile-worker");
-const { HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
+const { HANDLERS, QUEUES, WAIT_S, WORKLOAD, serve, sleep } = require("./protocol.js");
 
 const logger = new Logger(() => () => {});
 
@@ -30,6 +30,7 @@ serve({
     };
     const waiting = (payload) => sleep(WAIT_S).then(() => task(payload));
     const taskList = Object.fromEntries(QUEUES.map((name) => [name, WAIT_S ? waiting : task]));
-    await run({ preset, logger, noHandleSignals: true, taskList });
+    const options = WORKLOAD === "defaults" ? { connectionString } : { preset };
+    await run({ ...options, logger, noHandleSignals: true, taskList });
   },
 });

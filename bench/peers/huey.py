@@ -5,7 +5,7 @@ import time
 import huey
 from huey.storage import PostgresStorage, SqliteStorage
 
-from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
 
 
 class NormalSqliteStorage(SqliteStorage):
@@ -39,7 +39,8 @@ def producer(url, _queue):
 
 
 def work(url, handle):
-    consumer = create_huey(url, handle)[0].create_consumer(workers=HANDLERS or 10, periodic=False)
+    options = {} if WORKLOAD == "defaults" else {"workers": HANDLERS or 10, "periodic": False}
+    consumer = create_huey(url, handle)[0].create_consumer(**options)
     consumer._set_signal_handlers = lambda: None  # they need the main thread
     consumer.run()
 

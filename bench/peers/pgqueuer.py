@@ -13,7 +13,7 @@ from pgqueuer import PgQueuer, Queries
 from pgqueuer.db import AsyncpgDriver
 from pgqueuer.errors import RetryRequested
 
-from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
 
 
 async def driver(url):
@@ -45,8 +45,10 @@ async def work(url, handle):
 
     for queue in QUEUES:
         worker.entrypoint(queue)(job)
-    # A limit on the running jobs must be at least twice the batch size.
-    await worker.run(batch_size=HANDLERS // 2 or 100, max_concurrent_tasks=HANDLERS or None)
+    if WORKLOAD == "defaults":
+        await worker.run()
+    else:  # a limit on the running jobs must be at least twice the batch size
+        await worker.run(batch_size=HANDLERS // 2 or 100, max_concurrent_tasks=HANDLERS or None)
 
 
 serve(install, producer, work, run=uvloop.run)

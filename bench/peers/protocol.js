@@ -5,7 +5,8 @@ const { setTimeout } = require("node:timers/promises");
 const [URL, WORKLOAD] = process.argv.slice(2);
 const QUEUES = WORKLOAD === "queues" ? Array.from({ length: 20 }, (_, n) => `q${n}`) : ["q"];
 const BATCH = 100;
-const [WAIT_S, HANDLERS] = { waiting: [0.05, 50], short: [0.005, 10] }[WORKLOAD] ?? [0, 0];
+const WAITS = { waiting: [0.05, 50], short: [0.005, 10], threads: [0.005, 10] };
+const [WAIT_S, HANDLERS] = WAITS[WORKLOAD] ?? [0, 0];
 const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic()
 const sleep = (seconds) => seconds > 0 && setTimeout(Math.ceil(seconds * 1000));
 
@@ -37,6 +38,13 @@ async function serve({ install, producer, work }) {
         await sleep((0.5 + Math.random()) * pauseS);
         await one(now());
       }
+    },
+    enqueue_at: async (warmUp, measured) => {
+      for (const [number, at] of [...warmUp, ...measured].entries()) {
+        await sleep(at - now());
+        await one(number < warmUp.length ? 0 : now());
+      }
+      return measured.length;
     },
     enqueue_steadily: async (start, end, intervalS, jobs, padding) => {
       let calls = 0;
@@ -73,4 +81,4 @@ async function serve({ install, producer, work }) {
   }
 }
 
-module.exports = { HANDLERS, QUEUES, WAIT_S, serve, sleep };
+module.exports = { HANDLERS, QUEUES, WAIT_S, WORKLOAD, serve, sleep };

@@ -10,6 +10,8 @@ A peer provides three functions, sync or async:
 A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
 has the job retried later if that returns true. If `WAIT_S` is set, it first waits that long, and
 the worker has `HANDLERS` handlers. Peers in the sustained run also accept `many(jobs, payload)`.
+In the workload "threads", the handler is sync if the peer allows it. In "defaults", the worker has
+its default options. Only the peers of `everyday.py` support these two.
 `protocol.js` is the equivalent for Node.js.
 """
 
@@ -38,7 +40,7 @@ QUEUES = [f"q{number}" for number in range(20)] if WORKLOAD == "queues" else ["q
 BATCH = 100
 PAYLOAD = {"at": 0}
 RETRY_DELAY_S = 3600
-WAITS = {"waiting": (latency.JOB_S, latency.HANDLERS), "short": (0.005, 10)}
+WAITS = {"waiting": (latency.JOB_S, latency.HANDLERS), "short": (0.005, 10), "threads": (0.005, 10)}
 WAIT_S, HANDLERS = WAITS.get(WORKLOAD, (0, 0))
 
 
@@ -87,6 +89,13 @@ class Requests:
         for _ in range(jobs):
             await asyncio.sleep(random.uniform(0.5, 1.5) * pause_s)
             await call(self._one, time.monotonic())
+
+    async def enqueue_at(self, warm_up: list[float], measured: list[float]) -> int:
+        """Enqueue a job at each time. Those of the warm-up carry the time 0."""
+        for number, at in enumerate(warm_up + measured):
+            await asyncio.sleep(at - time.monotonic())
+            await call(self._one, 0 if number < len(warm_up) else time.monotonic())
+        return len(measured)
 
     async def enqueue_steadily(
         self, start: float, end: float, interval_s: float, jobs: int, padding: int
