@@ -68,9 +68,9 @@ BEGIN
         ('index', '{_activity_pkey, _attempt_done, _attempt_pkey, _attempt_prune, _backlog_sample_age, _backlog_sample_pkey,
           _batch_nested, _batch_pkey, _batch_queue, _batch_tally_pkey, _child_parent, _child_pkey, _consumer_pkey,
           _dead_job_died, _dead_job_pkey, _dead_job_prune, _dead_job_queue_died, _deletion_scan_pkey, _ended_batch_pkey,
-          _ended_batch_prune, _event_pkey, _idempotency_key_pkey, _idempotency_key_prune, _job_due, _job_expires, _job_pkey,
-          _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey, _keyed_job_unique, _lock_expires, _lock_pkey,
-          _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey, _receipt_kept,
+          _ended_batch_prune, _event_pkey, _idempotency_key_pkey, _idempotency_key_prune, _job_aside, _job_due, _job_expires,
+          _job_pkey, _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey, _keyed_job_unique, _lock_expires,
+          _lock_pkey, _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey, _receipt_kept,
           _receipt_pkey, _schedule_detail_pkey, _schedule_due, _schedule_pkey, _schedule_state_pkey, _setting_pkey,
           _status_parent, _status_pkey, _status_prune, _task_activity_age, _task_activity_pkey, _turn_pkey}'::pg_catalog.name[]),
         ('type', '{_admission, _picked, _rotation, child_result, claim_result, claimed_job, fired_schedule, job_status,
@@ -79,10 +79,10 @@ BEGIN
           _doctor_history, _doctor_objects, _doctor_others, _doctor_past, _doctor_queues, _doctor_rights, _doctor_schedules,
           _doctor_server, _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death,
           _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
-          _jobs_by_serial_key, _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history, batches,
-          child_jobs, consumers, dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs, limit_usage,
-          limits, live_job_details, locks, planned_runs, queue_settings, queue_stats, queue_totals, schedule_details,
-          schedule_status, schedules, shared_limits, streams, task_activity, task_stats, tenant_stats,
+          _jobs_by_serial_key, _live_jobs, _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history,
+          batches, child_jobs, consumers, dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs,
+          limit_usage, limits, live_job_details, locks, planned_runs, queue_settings, queue_stats, queue_totals,
+          schedule_details, schedule_status, schedules, shared_limits, streams, task_activity, task_stats, tenant_stats,
           workers}'::pg_catalog.name[]),
         ('trigger', '{_check_dump, _place_batch, _prune_keys, _prune_locks, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
@@ -1239,16 +1239,16 @@ END $$;
 -- There is no state column. A job is processing if claim_expires_at is set, and pending otherwise. The clock has whole seconds,
 -- and a lease is valid up to and including the second claim_expires_at. After that, the claim has lapsed.
 --
--- The internal columns ready and due_at put each job into at most one of two partial indexes. This keeps delayed, in-flight,
+-- The internal columns ready and due_at put each job into one of three partial indexes. This keeps delayed, in-flight,
 -- expired and blocked jobs out of the index that claims scan, however many of them there are.
 --
 --   ready  index       the job is                                    due_at
 --   true   _job_ready  claimable                                     -infinity, or unchanged if it was promoted (promote.sql)
 --   false  _job_due    delayed                                       run_at
 --   false  _job_due    claimed                                       claim_expires_at + 1 second, when the claim lapses
---   NULL   neither     blocked by its serial_key (keys.sql)          unchanged
---   NULL   neither     a parked parent (children.sql)                infinity
---   NULL   neither     expired, and set aside by a claim (walk.sql)  unchanged
+--   NULL   _job_aside  blocked by its serial_key (keys.sql)          unchanged
+--   NULL   _job_aside  a parked parent (children.sql)                infinity
+--   NULL   _job_aside  expired, and set aside by a claim (walk.sql)  unchanged
 --
 -- A claim takes only jobs whose due_at has been reached. A job without a delay has -infinity, so that it stays claimable if the
 -- system clock is set back. Nothing happens at due_at itself: ready stays false until a claim finds the job.
@@ -1298,7 +1298,9 @@ DO $$
 BEGIN
   CREATE INDEX IF NOT EXISTS _job_ready ON @alkstore@._job (queue, (-priority), run_at, id) WITH (deduplicate_items = off) WHERE ready;
   CREATE INDEX IF NOT EXISTS _job_due ON @alkstore@._job (queue, due_at) WHERE NOT ready;
-  -- Lookups by ID put IS TRUE around a condition on expires_at. Otherwise they may scan this index if it was empty when they were planned.
+  -- Lookups by ID put IS TRUE around `ready IS NULL` and conditions on expires_at. Otherwise they may scan one of these
+  -- two indexes if it was empty when they were planned. Only queue_stats reads the first.
+  CREATE INDEX IF NOT EXISTS _job_aside ON @alkstore@._job (queue) WHERE ready IS NULL;
   CREATE INDEX IF NOT EXISTS _job_expires ON @alkstore@._job (queue, expires_at) WHERE expires_at IS NOT NULL;
 END $$;
 
@@ -1332,7 +1334,7 @@ DO $$
 BEGIN
   CREATE INDEX IF NOT EXISTS _dead_job_prune ON @alkstore@._dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
   -- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
-  -- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+  -- the views that repeat the condition, because a query that pages by ID would read a whole queue if it chose one of them.
   CREATE INDEX IF NOT EXISTS _dead_job_died ON @alkstore@._dead_job (died_at, id) WHERE attempts >= 0;
   CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON @alkstore@._dead_job (queue, died_at, id) WHERE max_attempts >= 0;
 END $$;
@@ -3218,7 +3220,8 @@ BEGIN
   IF watchers IS NOT NULL THEN
     WITH readied AS (
       UPDATE @alkstore@._job j SET ready = true, due_at = '-infinity'
-      WHERE j.id = ANY (watchers) AND j.ready IS NULL AND (SELECT b.marked_at FROM @alkstore@._batch b WHERE b.job_id = j.id) IS NULL
+      WHERE j.id = ANY (watchers) AND (j.ready IS NULL) IS TRUE
+        AND (SELECT b.marked_at FROM @alkstore@._batch b WHERE b.job_id = j.id) IS NULL
       RETURNING j.queue
     )
     SELECT queues || array_agg(DISTINCT r.queue) INTO queues FROM readied r;
@@ -3666,7 +3669,8 @@ BEGIN
   IF blocked > 0 THEN
     moment := @alkstore@._now();
     WITH readied AS (
-      UPDATE @alkstore@._job j SET ready = (j.due_at <= moment) WHERE j.id = ANY (next_ids) AND j.ready IS NULL RETURNING j.id)
+      UPDATE @alkstore@._job j SET ready = (j.due_at <= moment)
+      WHERE j.id = ANY (next_ids) AND (j.ready IS NULL) IS TRUE RETURNING j.id)
     SELECT coalesce(array_agg(r.id), '{}') INTO unblocked FROM readied r;
     UPDATE @alkstore@._keyed_job k SET turn = 1 WHERE k.job_id = ANY (unblocked);
     -- While an update waits for a row, another transaction may cancel or unblock the job. Then try the next one of its key.
@@ -3678,7 +3682,7 @@ BEGIN
         LOOP
           next_id := @alkstore@._successor(line.queue, line.serial_key);
           EXIT WHEN next_id IS NULL;
-          UPDATE @alkstore@._job j SET ready = (j.due_at <= moment) WHERE j.id = next_id AND j.ready IS NULL;
+          UPDATE @alkstore@._job j SET ready = (j.due_at <= moment) WHERE j.id = next_id AND (j.ready IS NULL) IS TRUE;
           CONTINUE WHEN NOT FOUND;
           UPDATE @alkstore@._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
           EXIT;
@@ -11457,7 +11461,9 @@ Example:
 
 -- The jobs view shows every live and dead job. Its condition column is the job's state at the current time; queue_stats and
 -- doctor rely on it instead of deriving that state themselves.
-CREATE OR REPLACE VIEW @alkstore@.jobs AS
+
+-- The live jobs, with the column `ready`, which queue_stats needs to select the indexes.
+CREATE OR REPLACE VIEW @alkstore@._live_jobs AS
 SELECT
   j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state, j.payload,
   j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
@@ -11482,8 +11488,15 @@ SELECT
     WHEN j.claim_expires_at >= clock.now THEN 'processing'
     ELSE 'lapsed'
   END AS condition,
-  j.unique_key, j.serial_key
-FROM @alkstore@._job j, (SELECT @alkstore@._now() AS now) clock
+  j.unique_key, j.serial_key, j.ready
+FROM @alkstore@._job j, (SELECT @alkstore@._now() AS now) clock;
+
+CREATE OR REPLACE VIEW @alkstore@.jobs AS
+SELECT
+  j.job_id, j.queue, j.state, j.payload, j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s,
+  j.backoff_base_s, j.dead_letter_retention_s, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at,
+  j.claim_expires_at, j.retry_error, j.last_error, j.died_at, j.released, j.condition, j.unique_key, j.serial_key
+FROM @alkstore@._live_jobs j
 UNION ALL
 SELECT * FROM @alkstore@.dead_jobs;
 COMMENT ON VIEW @alkstore@.jobs IS
@@ -11927,7 +11940,10 @@ SELECT
   count(*) FILTER (WHERE j.condition = 'waiting') AS waiting,
   bool_or(j.condition = 'paused') AS paused
 FROM (
-  SELECT l.queue, l.condition, l.run_at FROM @alkstore@.jobs l
+  -- These conditions are always true. They let a query for one queue use the partial indexes (queue/tables.sql).
+  SELECT l.queue, l.condition, l.run_at FROM @alkstore@._live_jobs l WHERE l.ready OR NOT l.ready OR l.ready IS NULL
+  UNION ALL
+  SELECT d.queue, d.condition, d.run_at FROM @alkstore@.dead_jobs d WHERE d.max_attempts >= 0
   UNION ALL
   SELECT p.queue, 'paused', NULL FROM @alkstore@._paused_queue p) j
 GROUP BY j.queue;

@@ -1,6 +1,8 @@
 -- The jobs view shows every live and dead job. Its condition column is the job's state at the current time; queue_stats and
 -- doctor rely on it instead of deriving that state themselves.
-CREATE OR REPLACE VIEW alkstore.jobs AS
+
+-- The live jobs, with the column `ready`, which queue_stats needs to select the indexes.
+CREATE OR REPLACE VIEW alkstore._live_jobs AS
 SELECT
   j.id AS job_id, j.queue, CASE WHEN j.claim_expires_at IS NULL THEN 'pending' ELSE 'processing' END AS state, j.payload,
   j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s, j.backoff_base_s, j.dead_letter_retention_s,
@@ -25,8 +27,15 @@ SELECT
     WHEN j.claim_expires_at >= clock.now THEN 'processing'
     ELSE 'lapsed'
   END AS condition,
-  j.unique_key, j.serial_key
-FROM alkstore._job j, (SELECT alkstore._now() AS now) clock
+  j.unique_key, j.serial_key, j.ready
+FROM alkstore._job j, (SELECT alkstore._now() AS now) clock;
+
+CREATE OR REPLACE VIEW alkstore.jobs AS
+SELECT
+  j.job_id, j.queue, j.state, j.payload, j.priority, j.attempts, j.max_attempts, j.visibility_timeout_s,
+  j.backoff_base_s, j.dead_letter_retention_s, j.worker_id, j.created_at, j.run_at, j.expires_at, j.claimed_at,
+  j.claim_expires_at, j.retry_error, j.last_error, j.died_at, j.released, j.condition, j.unique_key, j.serial_key
+FROM alkstore._live_jobs j
 UNION ALL
 SELECT * FROM alkstore.dead_jobs;
 COMMENT ON VIEW alkstore.jobs IS

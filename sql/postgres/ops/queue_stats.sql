@@ -13,7 +13,10 @@ SELECT
   count(*) FILTER (WHERE j.condition = 'waiting') AS waiting,
   bool_or(j.condition = 'paused') AS paused
 FROM (
-  SELECT l.queue, l.condition, l.run_at FROM alkstore.jobs l
+  -- These conditions are always true. They let a query for one queue use the partial indexes (queue/tables.sql).
+  SELECT l.queue, l.condition, l.run_at FROM alkstore._live_jobs l WHERE l.ready OR NOT l.ready OR l.ready IS NULL
+  UNION ALL
+  SELECT d.queue, d.condition, d.run_at FROM alkstore.dead_jobs d WHERE d.max_attempts >= 0
   UNION ALL
   SELECT p.queue, 'paused', NULL FROM alkstore._paused_queue p) j
 GROUP BY j.queue;

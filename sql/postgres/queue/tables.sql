@@ -9,16 +9,16 @@
 -- There is no state column. A job is processing if claim_expires_at is set, and pending otherwise. The clock has whole seconds,
 -- and a lease is valid up to and including the second claim_expires_at. After that, the claim has lapsed.
 --
--- The internal columns ready and due_at put each job into at most one of two partial indexes. This keeps delayed, in-flight,
+-- The internal columns ready and due_at put each job into one of three partial indexes. This keeps delayed, in-flight,
 -- expired and blocked jobs out of the index that claims scan, however many of them there are.
 --
 --   ready  index       the job is                                    due_at
 --   true   _job_ready  claimable                                     -infinity, or unchanged if it was promoted (promote.sql)
 --   false  _job_due    delayed                                       run_at
 --   false  _job_due    claimed                                       claim_expires_at + 1 second, when the claim lapses
---   NULL   neither     blocked by its serial_key (keys.sql)          unchanged
---   NULL   neither     a parked parent (children.sql)                infinity
---   NULL   neither     expired, and set aside by a claim (walk.sql)  unchanged
+--   NULL   _job_aside  blocked by its serial_key (keys.sql)          unchanged
+--   NULL   _job_aside  a parked parent (children.sql)                infinity
+--   NULL   _job_aside  expired, and set aside by a claim (walk.sql)  unchanged
 --
 -- A claim takes only jobs whose due_at has been reached. A job without a delay has -infinity, so that it stays claimable if the
 -- system clock is set back. Nothing happens at due_at itself: ready stays false until a claim finds the job.
@@ -68,7 +68,9 @@ DO $$
 BEGIN
   CREATE INDEX IF NOT EXISTS _job_ready ON alkstore._job (queue, (-priority), run_at, id) WITH (deduplicate_items = off) WHERE ready;
   CREATE INDEX IF NOT EXISTS _job_due ON alkstore._job (queue, due_at) WHERE NOT ready;
-  -- Lookups by ID put IS TRUE around a condition on expires_at. Otherwise they may scan this index if it was empty when they were planned.
+  -- Lookups by ID put IS TRUE around `ready IS NULL` and conditions on expires_at. Otherwise they may scan one of these
+  -- two indexes if it was empty when they were planned. Only queue_stats reads the first.
+  CREATE INDEX IF NOT EXISTS _job_aside ON alkstore._job (queue) WHERE ready IS NULL;
   CREATE INDEX IF NOT EXISTS _job_expires ON alkstore._job (queue, expires_at) WHERE expires_at IS NOT NULL;
 END $$;
 
@@ -102,7 +104,7 @@ DO $$
 BEGIN
   CREATE INDEX IF NOT EXISTS _dead_job_prune ON alkstore._dead_job (queue, prune_at) WHERE prune_at IS NOT NULL;
   -- These two list the most recent dead jobs (ops/job_order.sql). Their conditions are always true. They reserve each index for
-  -- the view that repeats the condition, because a query that pages by ID would read a whole queue if it chose one of them.
+  -- the views that repeat the condition, because a query that pages by ID would read a whole queue if it chose one of them.
   CREATE INDEX IF NOT EXISTS _dead_job_died ON alkstore._dead_job (died_at, id) WHERE attempts >= 0;
   CREATE INDEX IF NOT EXISTS _dead_job_queue_died ON alkstore._dead_job (queue, died_at, id) WHERE max_attempts >= 0;
 END $$;
