@@ -37,21 +37,38 @@ class Cooldown:
         self._found_jobs_at = -inf
         self._jobs_were_held = False  # of the last claim that found any
 
-    def record_claim(self, jobs: Rows, slow: SlowClaim | None, is_last: bool, now: float) -> None:
-        """Record a claim. `is_last` says that it has left no job that it could have claimed."""
-        if jobs:
-            self._found_jobs_at = now
-            self._jobs_were_held = _were_held(jobs)
-        if slow is None:
-            return
-        cost_s = min(_PAUSE_FACTOR * slow.server_s, _MAX_PAUSE_S)
+    def record_jobs(self, jobs: Rows, stopped_by: str | None, away_s: float, now: float) -> None:
+        """Record the jobs of a claim that came `away_s` after the previous one.
+
+        Serial keys, limits and the bounds of claim_next keep claims short despite a backlog. It
+        shows in *held* jobs, which were already waiting at the previous claim.
+        """
+        self._found_jobs_at = now
+        self._jobs_were_held = any(
+            job[CLAIMED_AT] - job[RUN_AT] > away_s
+            for job in jobs
+            if stopped_by or job[LIMITED] or job[SERIAL_KEY] is not None
+        )
+
+    def record_slow_claim(
+        self, slow: SlowClaim, n: int, found: int, stopped_by: str | None, now: float
+    ) -> None:
+        """Record a slow claim that has `found` some of the `n` jobs that it asked for."""
+        cost_s = min(_PAUSE_FACTOR * slow.server_s, _MAX_CREDIT_S / 2)
         paid_until = max(self._paid_until, now - _MAX_CREDIT_S) + cost_s
         self._paid_until = min(paid_until, now + _MAX_PAUSE_S)
-        has_backlog = not is_last or (jobs and self._jobs_were_held)
-        if self._paid_until > now and not has_backlog:
+        if self._paid_until > now and not self._must_continue(n, found, stopped_by):
             if now > self._slowed_until + _NEW_INCIDENT_S:
                 self._explain(slow)
             self.until = self._slowed_until = self._paid_until
+
+    def _must_continue(self, n: int, found: int, stopped_by: str | None) -> bool:
+        if found == n or stopped_by in ("capacity", "alone", "locked"):
+            return True
+        if stopped_by == "more" and not found:  # claim_next is still searching
+            return True
+        # Dead rows alone make claim_next report "more" or "limit", so these prove no backlog.
+        return self._jobs_were_held and (found > 0 or stopped_by is not None)
 
     def record_lost_race(self, requested_at: float) -> None:
         """Record an empty claim from a queue whose jobs other workers are taking."""
@@ -71,10 +88,3 @@ class Cooldown:
             slow.dead_rows,
             _MAX_PAUSE_S,
         )
-
-
-def _were_held(jobs: Rows) -> bool:
-    """True if a job may have waited for its serial key or a limit, which can hide a backlog."""
-    return any(
-        job[RUN_AT] < job[CLAIMED_AT] for job in jobs if job[LIMITED] or job[SERIAL_KEY] is not None
-    )

@@ -57,8 +57,12 @@ BEGIN
     picked := alkstore._pick_in_rounds(queue, moment, wanted, picked.ids, NULL, pages, rows_read, capacity, idle);
     picked := alkstore._with_attempts(picked);
   ELSIF alkstore._is_long_scan(alkstore._pages_read() - pages, cardinality(picked.ids), 1) THEN
-    PERFORM alkstore._shorten_walk(
-      queue, moment, picked.ids, '{}', alkstore._pages_read() - pages, alkstore._rows_read() - rows_read);
+    rows_read := alkstore._rows_read() - rows_read;
+    IF rows_read > cardinality(picked.ids) THEN
+      PERFORM alkstore._shorten_walk(queue, moment, picked.ids, '{}', alkstore._pages_read() - pages, rows_read);
+    ELSIF picked.ids <> '{}' THEN  -- it has passed only dead entries, and a search for expired jobs would pass them again
+      PERFORM alkstore._set_mark(queue, alkstore._now(), picked.ids[cardinality(picked.ids)]);
+    END IF;
   END IF;
 END $$;
 

@@ -9,6 +9,7 @@ from psycopg.sql import SQL, Identifier
 
 import alkstore
 from alkstore.calls import Round, SlowClaim
+from alkstore.calls.rows import CLAIMED_AT, RUN_AT
 from alkstore.consume import cooldown
 from alkstore.consume.cooldown import Cooldown
 from alkstore.engines.postgres import notifier
@@ -48,7 +49,13 @@ def old_snapshot(url, queue, schema="alkstore"):
 
 @pytest.fixture
 def endless_pauses(monkeypatch):
-    monkeypatch.setattr(cooldown, "_PAUSE_FACTOR", inf)
+    record = Cooldown.record_slow_claim
+
+    def record_in_debt(self, *arguments):
+        self._paid_until = inf
+        record(self, *arguments)
+
+    monkeypatch.setattr(Cooldown, "record_slow_claim", record_in_debt)
     monkeypatch.setattr(cooldown, "_MAX_PAUSE_S", LONG_S)
 
 
@@ -84,7 +91,7 @@ def test_claims_are_measured_in_a_schema_whose_name_needs_quoting(empty_pg_url):
         old_snapshot(empty_pg_url, store.queue("q"), schema),
     ):
         result = store._engine.run_round(Round({}, {"q": (1, 1)}, "w"))
-    assert [*result.slow_claims] == ["q"]
+    assert result.slow_claims["q"].dead_rows == DEAD_ROWS
 
 
 def test_a_claim_among_many_waiting_tenants_is_not_slow(store, pg_url):
@@ -124,7 +131,7 @@ def test_a_backlog_is_drained_without_a_pause(store, pg_url, holder):
         key = "k" if holder == "serial key" else None
         ids = [queue.enqueue(n, serial_key=key) for n in range(20)]
         with psycopg.connect(pg_url) as other:
-            other.execute("UPDATE alkstore._job SET run_at = run_at - interval '1 s'")
+            other.execute("UPDATE alkstore._job SET run_at = run_at - interval '1 hour'")
         with running(store, {"q": lambda job: None}, concurrency=4):
             until(lambda: is_gone(queue, *ids))
 
@@ -132,7 +139,6 @@ def test_a_backlog_is_drained_without_a_pause(store, pg_url, holder):
 @pytest.mark.usefixtures("endless_pauses")
 def test_consume_resumes_after_each_pause_and_explains_once(store, pg_url, caplog, monkeypatch):
     monkeypatch.setattr(cooldown, "_MAX_PAUSE_S", 0.1)
-    monkeypatch.setattr(cooldown, "_MAX_CREDIT_S", 0)
     queue = store.queue("q")
     with old_snapshot(pg_url, queue), Consumer(queue, poll_s=LONG_S):
         until(lambda: slowdowns(caplog))
@@ -145,7 +151,6 @@ def test_consume_resumes_after_each_pause_and_explains_once(store, pg_url, caplo
 @pytest.mark.usefixtures("endless_pauses")
 def test_a_burst_ends_although_every_claim_is_slow(store, pg_url, caplog, monkeypatch):
     monkeypatch.setattr(cooldown, "_MAX_PAUSE_S", 0.1)
-    monkeypatch.setattr(cooldown, "_MAX_CREDIT_S", 0)
     queue = store.queue("q")
     with old_snapshot(pg_url, queue):
         job_id = queue.enqueue(1)
@@ -156,26 +161,45 @@ def test_a_burst_ends_although_every_claim_is_slow(store, pg_url, caplog, monkey
 
 
 def pauses(*server_s):
-    """Return the pause after each of these empty claims. None stands for a fast one."""
+    """Return the pause after each of these empty claims."""
     state, now, result = Cooldown("q"), 1000.0, []
     for each in server_s:
-        state.record_claim([], each and SlowClaim(DEAD_ROWS, each), is_last=True, now=now)
+        state.record_slow_claim(SlowClaim(DEAD_ROWS, each), 1, 0, None, now)
         result.append(round(max(0, state.until - now), 3))
         now = max(now, state.until)
     return result
 
 
 def test_slow_claims_get_a_second_and_then_a_twentieth_of_the_time():
-    assert pauses(*12 * [0.1], 0.01, 60, None) == [*10 * [0], 2, 2, 0.2, 3, 0]
+    assert pauses(*12 * [0.1], 0.01, 60) == [*10 * [0], 2, 2, 0.2, 3]
 
 
 def test_a_single_slow_claim_causes_no_pause():
     assert pauses(60) == [0]
 
 
+@pytest.mark.usefixtures("endless_pauses")
+@pytest.mark.parametrize(
+    ("stopped_by", "found", "waited_s", "is_paused"),
+    [
+        ("more", 1, 3, True),
+        ("more", 1, 4, False),
+        ("more", 0, 0, False),
+        ("limit", 0, 3, True),
+        ("limit", 0, 4, False),
+        ("capacity", 1, 0, False),
+    ],
+)
+def test_a_stopped_claim_pauses_unless_jobs_are_left(stopped_by, found, waited_s, is_paused):
+    state = Cooldown("q")
+    state.record_jobs([{RUN_AT: 0, CLAIMED_AT: waited_s}], stopped_by, away_s=3.5, now=10)
+    state.record_slow_claim(SlowClaim(DEAD_ROWS, 1), 5, found, stopped_by, now=10)
+    assert (state.until > 10) == is_paused
+
+
 def test_a_lost_race_pauses_no_recent_winner_and_no_freed_key():
     state = Cooldown("q")
-    state._found_jobs_at = 10
+    state.record_jobs([], None, 0, now=10)
     state.record_lost_race(10.05)
     assert state.until == 0
     state.record_lost_race(11)
