@@ -5,11 +5,14 @@ const SLOW_DEAD_ROWS = 10_000; // Unlike a duration, this does not depend on the
 const TIME_SHARE = 1 / 20; // The part of the time that slow claims may take.
 const CREDIT_MS = 1000; // A healthy server has single slow claims too, such as the first one after a purge.
 const MAX_PAUSE_MS = 3000;
+const OVERDUE_S = 2; // A job that has waited this long shows a backlog.
+const CAUGHT_UP_MS = 1000;
 
 /** Decides how long a worker waits before it claims again. See "Cool down" in docs/reference/worker-protocol.md. */
 export class Cooldown {
   #repaidAt = -Infinity; // When the slow claims so far will be within their share of the time.
   #endsAt = 0;
+  #behindAt = performance.now(); // The last overdue job, or the end of the last pause.
   #isReported = false;
 
   /** @param {string} queue */
@@ -17,15 +20,20 @@ export class Cooldown {
     this.queue = queue;
   }
 
-  /** @param {import("./database.mjs").Cost} cost @param {boolean} isDrained Whether the claim left no job to claim. */
-  record({ dead_rows, server_ms }, isDrained) {
-    this.#endsAt = 0;
-    if (dead_rows <= SLOW_DEAD_ROWS) return;
+  /** @param {import("./database.mjs").Claimed} claimed @param {number} n How many jobs the claim asked for. */
+  record({ jobs, stoppedBy, cost }, n) {
     const now = performance.now();
+    this.#endsAt = 0;
+    if (jobs.some((job) => job.waited_s >= OVERDUE_S)) this.#behindAt = now;
+    if (!cost || cost.dead_rows <= SLOW_DEAD_ROWS) return;
+    const { dead_rows, server_ms } = cost;
     const repaidAt = Math.max(this.#repaidAt, now - CREDIT_MS / TIME_SHARE) + server_ms / TIME_SHARE;
     this.#repaidAt = Math.min(repaidAt, now + MAX_PAUSE_MS);
-    if (!isDrained || this.#repaidAt <= now) return;
-    this.#endsAt = this.#repaidAt;
+    const isDrained = jobs.length < n && !stoppedBy;
+    // With many tenants, claims become so slow that each finds new jobs.
+    const hasCaughtUp = jobs.length > 0 && now > this.#behindAt + CAUGHT_UP_MS;
+    if (!(isDrained || hasCaughtUp) || this.#repaidAt <= now) return;
+    this.#endsAt = this.#behindAt = this.#repaidAt;
     if (this.#isReported) return;
     this.#isReported = true;
     console.error(
