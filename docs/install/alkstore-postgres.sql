@@ -68,11 +68,12 @@ BEGIN
         ('index', '{_activity_pkey, _attempt_done, _attempt_pkey, _attempt_prune, _backlog_sample_age, _backlog_sample_pkey,
           _batch_nested, _batch_pkey, _batch_queue, _batch_tally_pkey, _child_parent, _child_pkey, _consumer_pkey,
           _dead_job_died, _dead_job_pkey, _dead_job_prune, _dead_job_queue_died, _deletion_scan_pkey, _ended_batch_pkey,
-          _ended_batch_prune, _event_pkey, _idempotency_key_pkey, _idempotency_key_prune, _job_aside, _job_due, _job_expires,
-          _job_pkey, _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey, _keyed_job_unique, _lock_expires,
-          _lock_pkey, _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey, _receipt_kept,
-          _receipt_pkey, _schedule_detail_pkey, _schedule_due, _schedule_pkey, _schedule_state_pkey, _setting_pkey,
-          _status_parent, _status_pkey, _status_prune, _task_activity_age, _task_activity_pkey, _turn_pkey}'::pg_catalog.name[]),
+          _ended_batch_prune, _event_pkey, _idempotency_key_lookup, _idempotency_key_pkey, _idempotency_key_prune, _job_aside,
+          _job_due, _job_expires, _job_pkey, _job_ready, _keyed_job_begun, _keyed_job_line, _keyed_job_pkey, _keyed_job_unique,
+          _lock_expires, _lock_pkey, _paused_queue_pkey, _place_pkey, _planned_run_pkey, _queue_limit_pkey, _queue_setting_pkey,
+          _receipt_kept, _receipt_pkey, _schedule_detail_pkey, _schedule_due, _schedule_pkey, _schedule_state_pkey,
+          _setting_pkey, _status_parent, _status_pkey, _status_prune, _task_activity_age, _task_activity_pkey,
+          _turn_pkey}'::pg_catalog.name[]),
         ('type', '{_admission, _picked, _rotation, child_result, claim_result, claimed_job, fired_schedule, job_status,
           parent_job, settled_job, stream_event}'::pg_catalog.name[]),
         ('view', '{_batch_states, _current_limits, _doctor_batches, _doctor_claims, _doctor_declined, _doctor_failing,
@@ -80,15 +81,15 @@ BEGIN
           _doctor_server, _doctor_waits, _doctor_workers, _expected_objects, _held_queues, _jobs_by_claim, _jobs_by_death,
           _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry,
           _jobs_by_serial_key, _live_jobs, _postponed_parents, _schedule_clocks, _undumped_grants, activity, backlog_history,
-          batches, child_jobs, consumers, dead_job_details, dead_jobs, doctor, finished_job_details, job_history, jobs,
-          limit_usage, limits, live_job_details, locks, planned_runs, queue_settings, queue_stats, queue_totals,
-          schedule_details, schedule_status, schedules, shared_limits, streams, task_activity, task_stats, tenant_stats,
-          workers}'::pg_catalog.name[]),
+          batches, child_jobs, consumers, dead_job_details, dead_jobs, doctor, finished_job_details, idempotency_keys,
+          job_history, jobs, limit_usage, limits, live_job_details, locks, planned_runs, queue_settings, queue_stats,
+          queue_totals, schedule_details, schedule_status, schedules, shared_limits, streams, task_activity, task_stats,
+          tenant_stats, workers}'::pg_catalog.name[]),
         ('trigger', '{_check_dump, _place_batch, _prune_keys, _prune_locks, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
-          _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job, _write_limit,
-          _write_schedule}'::pg_catalog.name[]),
+          _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job,
+          _write_limit, _write_schedule}'::pg_catalog.name[]),
         ('function', '{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit,
           _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence,
           _advance_stream_sequences, _allowance, _alone, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin,
@@ -124,16 +125,16 @@ BEGIN
           ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants, add_children, cancel, cancel_batch,
           check_in, check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch,
           debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
-          fire_schedules, get_batch, get_child_results, get_history, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
-          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
-          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
-          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}'::pg_catalog.name[])
+          fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status,
+          grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,
+          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
+          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
+          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
+          recover_claims, release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume,
+          resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit,
+          set_notify_default, set_payload, set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit,
+          settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
+          unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -428,23 +429,24 @@ BEGIN
   FROM pg_catalog.pg_class c
   JOIN (VALUES
     (1, NULL, 'ACCESS EXCLUSIVE'),
-    (2, '_lock', CASE WHEN earlier < '{0,5,0}' THEN 'SHARE ROW EXCLUSIVE' END),  -- gets an index and a trigger
-    (3, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (2, '_idempotency_key', CASE WHEN earlier < '{0,26,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (3, '_lock', CASE WHEN earlier < '{0,5,0}' THEN 'SHARE ROW EXCLUSIVE' END),  -- gets an index and a trigger
+    (4, '_schedule', CASE WHEN earlier < '{0,3,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
     -- CREATE INDEX IF NOT EXISTS takes SHARE even if the index exists. A claim locks _receipt before _job.
-    (4, '_receipt', 'SHARE'),
-    (5, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),
-    (6, '_job', 'ACCESS EXCLUSIVE'),
-    (7, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
-    (8, '_dead_job', CASE WHEN earlier < '{0,13,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
-    (9, '_keyed_job', 'SHARE'),
-    (10, '_attempt', 'SHARE'),
-    (11, '_child', 'SHARE'),
-    (12, '_batch', 'SHARE'),
-    (13, '_ended_batch', 'SHARE'),
-    (14, '_status', 'SHARE'),
-    (15, '_task_activity', 'SHARE'),
-    (16, '_backlog_sample', 'SHARE'),
-    (17, '_setting', CASE WHEN earlier < '{0,23,0}' THEN 'SHARE ROW EXCLUSIVE' END)  -- gets a trigger
+    (5, '_receipt', 'SHARE'),
+    (6, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (7, '_job', 'ACCESS EXCLUSIVE'),
+    (8, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
+    (9, '_dead_job', CASE WHEN earlier < '{0,13,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
+    (10, '_keyed_job', 'SHARE'),
+    (11, '_attempt', 'SHARE'),
+    (12, '_child', 'SHARE'),
+    (13, '_batch', 'SHARE'),
+    (14, '_ended_batch', 'SHARE'),
+    (15, '_status', 'SHARE'),
+    (16, '_task_activity', 'SHARE'),
+    (17, '_backlog_sample', 'SHARE'),
+    (18, '_setting', CASE WHEN earlier < '{0,23,0}' THEN 'SHARE ROW EXCLUSIVE' END)  -- gets a trigger
   ) n (position, name, mode) ON coalesce(c.relname = n.name, c.relkind = 'v')
   WHERE c.relnamespace = schema_id AND n.mode IS NOT NULL;
   tables := ARRAY(SELECT c.oid::regclass FROM pg_catalog.pg_class c WHERE c.oid = ANY (relations) AND c.relkind = 'r');
@@ -717,6 +719,14 @@ BEGIN
         UPDATE @alkstore@._dead_job d SET notice = true WHERE d.id = ANY (notices);
       END IF;
     END IF;
+  END IF;
+END $$;
+
+-- Upgrade step from versions before 0.26.0. Idempotency keys gain the column task, without a rewrite.
+DO $$
+BEGIN
+  IF nullif(current_setting('alkstore.upgrade_from'), '')::int[] < '{0,26,0}' THEN
+    ALTER TABLE IF EXISTS @alkstore@._idempotency_key ADD COLUMN IF NOT EXISTS task text COLLATE "C";
   END IF;
 END $$;
 
@@ -1171,10 +1181,10 @@ AS $$
   SELECT array_agg(name)
   FROM (VALUES
     -- Generated by make generate: rights
-    ('producer', '{enqueue, enqueue_batch, enqueue_once, replace_job, debounce, add_children, child_jobs, get_batch,
-      get_parent, outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
-    ('application', '{enqueue, enqueue_batch, enqueue_once, cancel, cancel_batch, get_batch, get_status,
-      payload_limit}'::text[]),
+    ('producer', '{enqueue, enqueue_batch, enqueue_once, get_idempotency_key, replace_job, debounce, add_children,
+      child_jobs, get_batch, get_parent, outbox_enqueue, publish, publish_batch, notify, payload_limit}'::text[]),
+    ('application', '{enqueue, enqueue_batch, enqueue_once, get_idempotency_key, cancel, cancel_batch, get_batch,
+      get_status, payload_limit}'::text[]),
     ('worker', '{claim, claim_job, run_jobs, heartbeat, ack, ack_batch, retry, release, fail, end_claims, recover_claims,
       claim_with_capacity, claim_with_key_prefetch, settle_batch, find_claims, next_due, wake_channel, mute, sweep_expired,
       sweep_all, child_jobs, get_batch, get_parent, get_status, set_progress, set_result, ack_with_results,
@@ -1185,16 +1195,16 @@ AS $$
     ('scheduler', '{schedule, set_schedule, extend_calendar, unschedule, trigger_schedule, trigger_run, pause_schedule,
       resume_schedule, fire_schedules, lead_schedules, resign_schedules, schedules, schedule_details, schedule_status,
       planned_runs, locks, payload_limit, _now}'::text[]),
-    ('viewer', '{child_jobs, batches, get_batch, get_status, get_child_results, get_history, job_history, queue_settings,
-      queue_totals, tenant_stats, limits, limit_usage, shared_limits, get_job, jobs, dead_jobs, live_job_details,
-      dead_job_details, finished_job_details, queue_stats, schedules, schedule_details, schedule_status, planned_runs,
-      locks, streams, consumers, doctor, workers, activity, task_activity, task_stats, backlog_history, _doctor_jobs,
-      _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error, _jobs_by_expiry, _jobs_by_id,
-      _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _now, _postponed_parents, _rights,
-      _summarize_durations, _task_name}'::text[]),
-    ('operator', '{notify_default, set_notify_default, cancel, reschedule, revive, discard, pause, resume, cancel_batch,
-      set_history, purge_history, set_dead_notice, erase_tenant, set_limit, set_shared_limit, outbox_cancel, unsubscribe,
-      set_payload_limit}'::text[]),
+    ('viewer', '{idempotency_keys, get_idempotency_key, child_jobs, batches, get_batch, get_status, get_child_results,
+      get_history, job_history, queue_settings, queue_totals, tenant_stats, limits, limit_usage, shared_limits, get_job,
+      jobs, dead_jobs, live_job_details, dead_job_details, finished_job_details, queue_stats, schedules, schedule_details,
+      schedule_status, planned_runs, locks, streams, consumers, doctor, workers, activity, task_activity, task_stats,
+      backlog_history, _doctor_jobs, _held_queues, _jobs_by_claim, _jobs_by_death, _jobs_by_due, _jobs_by_error,
+      _jobs_by_expiry, _jobs_by_id, _jobs_by_notice, _jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _now,
+      _postponed_parents, _rights, _summarize_durations, _task_name}'::text[]),
+    ('operator', '{notify_default, set_notify_default, cancel, reschedule, set_payload, revive, discard, pause, resume,
+      cancel_batch, set_history, purge_history, set_dead_notice, erase_tenant, set_limit, set_shared_limit, outbox_cancel,
+      unsubscribe, set_payload_limit}'::text[]),
     -- End of generated lines
     (_rights.kind, '{version}')) r (kind, names), unnest(r.names) name
   WHERE _rights.kind IN (r.kind, 'operator')
@@ -1230,8 +1240,8 @@ END $$;
 
 -- The job tables: _job holds pending and processing jobs, and _dead_job is the dead-letter queue.
 --
--- Changes: enqueue and revive insert a row into _job. claim, heartbeat, retry, release, reschedule and replace_job update it.
---   ack and cancel delete it, and _bury (bury.sql) moves it to _dead_job.
+-- Changes: enqueue and revive insert a row into _job. claim, heartbeat, retry, release, reschedule, replace_job and set_payload
+--   update it. ack and cancel delete it, and _bury (bury.sql) moves it to _dead_job.
 -- Locks: the row in _job is a job's lock. Calls lock it before they wait for the job's row in _keyed_job (keys.sql).
 --   A lease is not a lock: it is only the column claim_expires_at, so no transaction stays open while the job runs.
 --   On Citus, calls first lock the table's shard; see _pin_shard below.
@@ -3939,6 +3949,7 @@ CREATE TABLE IF NOT EXISTS @alkstore@._idempotency_key (
   key      text COLLATE "C" NOT NULL,
   job_id   bigint,  -- NULL only during the call that adds the row
   prune_at timestamptz NOT NULL,  -- the last second in which the key counts
+  task     text COLLATE "C",  -- that of the enqueued payload; NULL in rows from before 0.26.0
   PRIMARY KEY (suffix, queue, key)
 );
 
@@ -3975,6 +3986,11 @@ BEGIN
   IF to_regclass('@alkstore@' || '._idempotency_key_prune') IS NULL THEN
     CREATE INDEX _idempotency_key_prune ON @alkstore@._idempotency_key (prune_at);
   END IF;
+  -- For the view idempotency_keys, whose queue and tenant are not columns of the primary key. The condition is always true. It
+  -- reserves the index for that view, because enqueue_once would pass the equal keys of all tenants if it chose this index.
+  IF to_regclass('@alkstore@' || '._idempotency_key_lookup') IS NULL THEN
+    CREATE INDEX _idempotency_key_lookup ON @alkstore@._idempotency_key (key, substr(nullif(suffix, ''), 9)) WHERE octet_length(key) <> 0;
+  END IF;
   IF NOT EXISTS (SELECT FROM pg_catalog.pg_trigger t WHERE t.tgrelid = '@alkstore@._idempotency_key'::regclass AND t.tgname = '_prune_keys') THEN
     CREATE CONSTRAINT TRIGGER _prune_keys AFTER UPDATE ON @alkstore@._idempotency_key DEFERRABLE INITIALLY DEFERRED
     FOR EACH ROW WHEN (hashint8(NEW.job_id) & 31 = 0) EXECUTE FUNCTION @alkstore@._prune_keys();
@@ -3988,7 +4004,8 @@ AS $$
 BEGIN
   DELETE FROM @alkstore@._idempotency_key k WHERE keys IS NULL AND k.suffix = substr(name, strpos(name, '/tenant=')) AND k.queue = name;
   INSERT INTO @alkstore@._idempotency_key AS k SELECT * FROM json_populate_recordset(NULL::@alkstore@._idempotency_key, keys)
-  ON CONFLICT (suffix, queue, key) DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at WHERE excluded.prune_at > k.prune_at;
+  ON CONFLICT (suffix, queue, key) DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at, task = excluded.task
+  WHERE excluded.prune_at > k.prune_at;
 END $$;
 
 CREATE OR REPLACE FUNCTION @alkstore@.enqueue_once(
@@ -4002,10 +4019,13 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off
 AS $$
 DECLARE
+  max_task_bytes CONSTANT int := 255;
   moment timestamptz := @alkstore@._now();
   own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
   place tid;
   is_expired boolean;
+  json_text text;
+  task_name text;
 BEGIN
   queue := @alkstore@._check_public_name('queue', queue);
   idempotency_key := @alkstore@._check_name('idempotency_key', idempotency_key);
@@ -4015,7 +4035,7 @@ BEGIN
       USING ERRCODE = 'AK003', HINT = 'A duplicate by unique_key gets no job that the idempotency key could refer to.';
   END IF;
   LOOP
-    INSERT INTO @alkstore@._idempotency_key AS k
+    INSERT INTO @alkstore@._idempotency_key AS k (suffix, queue, key, job_id, prune_at)
     VALUES (own_suffix, enqueue_once.queue, idempotency_key, NULL, moment + make_interval(secs => idempotency_ttl_s))
     ON CONFLICT DO NOTHING RETURNING k.ctid INTO place;
     added := FOUND;
@@ -4029,7 +4049,13 @@ BEGIN
     job_id := @alkstore@.enqueue(
       queue, payload, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
       NULL, serial_key);
-    UPDATE @alkstore@._idempotency_key k SET job_id = enqueue_once.job_id WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key;
+    json_text := format('%s', payload);  -- _check_payload explains why this is not a cast
+    IF strpos(json_text, '"task"') > 0 THEN  -- other payloads are not parsed again
+      task_name := @alkstore@._task_name(json_text::json);
+    END IF;
+    UPDATE @alkstore@._idempotency_key k
+    SET job_id = enqueue_once.job_id, task = CASE WHEN octet_length(task_name) <= max_task_bytes THEN task_name END
+    WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key;
   ELSE  -- an error must not depend on whether the key is stored
     PERFORM @alkstore@._check_payload(payload), @alkstore@._check_options(
       moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
@@ -6804,6 +6830,66 @@ Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
 Example:
   SELECT alkstore.replace_job(''emails'', ''digest-7'', ''{"to": 7}'', delay_s => 10, max_delay_s => 60);';
 
+-- set_payload corrects the payload of a job that is not running.
+--
+-- Changes: _job or _dead_job.
+-- Locks: the job's row in _job, or else in _dead_job. Waits for it. Claims skip the job until the transaction ends.
+
+CREATE OR REPLACE FUNCTION @alkstore@.set_payload(queue text, job_id bigint, payload anycompatible) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  moment timestamptz := @alkstore@._now();
+  checked json;
+  is_live boolean;
+  is_notice boolean;
+BEGIN
+  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
+  checked := @alkstore@._check_payload(payload);
+  LOOP
+    SELECT j.notice INTO is_notice FROM @alkstore@._job j
+    WHERE j.id = job_id AND j.queue = set_payload.queue AND (j.claim_expires_at IS NULL OR j.claim_expires_at < moment)
+    FOR NO KEY UPDATE;
+    is_live := FOUND;
+    EXIT WHEN is_live;
+    SELECT d.notice INTO is_notice FROM @alkstore@._dead_job d WHERE d.id = job_id AND d.queue = set_payload.queue
+    FOR NO KEY UPDATE;
+    EXIT WHEN FOUND;
+    -- Both statements miss a job that was revived in between. This one sees both tables at the same time.
+    IF NOT EXISTS (
+      SELECT 1 FROM @alkstore@._job j
+      WHERE j.id = job_id AND j.queue = set_payload.queue AND (j.claim_expires_at IS NULL OR j.claim_expires_at < moment)
+      UNION ALL
+      SELECT 1 FROM @alkstore@._dead_job d WHERE d.id = job_id AND d.queue = set_payload.queue)
+    THEN
+      RETURN false;
+    END IF;
+  END LOOP;
+  IF is_notice THEN
+    RAISE EXCEPTION 'invalid_option: the payload of a notice cannot be changed'
+      USING ERRCODE = 'AK003', HINT = 'To correct the dead job, pass the queue and job_id from the notice''s payload.';
+  END IF;
+  -- Only a change is written; replace_job explains why.
+  IF is_live THEN
+    UPDATE @alkstore@._job j SET payload = checked WHERE j.id = job_id AND j.payload::text <> checked::text;
+    queue := @alkstore@._wake(queue);  -- a claim may have skipped the locked job
+  ELSE
+    UPDATE @alkstore@._dead_job d SET payload = checked WHERE d.id = job_id AND d.payload::text <> checked::text;
+  END IF;
+  RETURN true;
+END $$;
+COMMENT ON FUNCTION @alkstore@.set_payload(text, bigint, anycompatible) IS
+'Replaces the `payload` of the pending, lapsed or dead job `job_id` of `queue`. The job keeps
+its ID, state, options, keys, batch and place in the queue. The payload of a notice cannot be changed.
+
+Returns true if the job now has this payload, and false if it is missing or has a valid claim.
+
+Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.set_payload(''emails'', 1, ''{"to": 8}'');';
+
 -- debounce replaces and postpones the job that deduplicates a unique_key, or enqueues one with a debounce key (keys.sql).
 --
 -- Changes: the same tables as replace_job and enqueue.
@@ -6925,7 +7011,7 @@ again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at`
 rejoins its batch, and a parent waits for its live children again.
 
 Returns true if the job was revived, and false if the queue has no such dead job. It also returns false if another
-transaction is reviving or deleting the job.
+transaction is reviving, changing or deleting the job.
 
 Errors: AK001 invalid_name.
 
@@ -11929,6 +12015,54 @@ COMMENT ON VIEW @alkstore@.finished_job_details IS
 Example:
   SELECT tenant, count(*) FROM alkstore.finished_job_details WHERE queue = ''emails'' AND outcome = ''done'' GROUP BY tenant;';
 
+-- The idempotency_keys view lists the keys of enqueue_once, and get_idempotency_key returns one of its rows.
+--
+-- Changes: PostgreSQL passes a DELETE on the view to _idempotency_key.
+-- Locks: a DELETE locks its rows, and waits for them.
+
+-- The expression for the tenant and the last condition match the index _idempotency_key_lookup.
+CREATE OR REPLACE VIEW @alkstore@.idempotency_keys AS
+SELECT
+  split_part(k.queue, '/tenant=', 1) AS queue, substr(nullif(k.suffix, ''), 9) AS tenant, k.queue AS full_queue,
+  k.key AS idempotency_key, k.job_id, k.task, k.prune_at AS expires_at
+FROM @alkstore@._idempotency_key k
+WHERE (k.prune_at >= (SELECT @alkstore@._now())) IS TRUE  -- IS TRUE rules out the index on prune_at
+  AND octet_length(k.key) <> 0;
+COMMENT ON VIEW @alkstore@.idempotency_keys IS
+'Lists the idempotency keys that have not expired. A filter on `idempotency_key` uses an
+index. Deleting a row frees the key, and does not affect its job.
+
+- `queue`, `tenant`: the base queue, and the tenant or NULL.
+- `full_queue`: the queue name that calls need, such as `emails/tenant=acme`.
+- `idempotency_key`, `job_id`: the key and its job, which may have ended.
+- `task`: the string under the top-level key `task` of the enqueued payload, or NULL.
+- `expires_at`: the last second in which the key prevents duplicates.
+
+Example:
+  SELECT full_queue, job_id, task FROM alkstore.idempotency_keys WHERE idempotency_key = ''event-7'';';
+
+-- This reads the table instead of the view, because the full queue name allows a lookup by the primary key.
+CREATE OR REPLACE FUNCTION @alkstore@.get_idempotency_key(queue text, idempotency_key text)
+RETURNS SETOF @alkstore@.idempotency_keys
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+DECLARE
+  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
+BEGIN
+  RETURN QUERY
+  SELECT split_part(k.queue, '/tenant=', 1), substr(nullif(k.suffix, ''), 9), k.queue, k.key, k.job_id, k.task, k.prune_at
+  FROM @alkstore@._idempotency_key k
+  WHERE k.suffix = own_suffix AND k.queue = get_idempotency_key.queue AND k.key = idempotency_key
+    AND (k.prune_at >= (SELECT @alkstore@._now())) IS TRUE;
+END $$;
+COMMENT ON FUNCTION @alkstore@.get_idempotency_key(text, text) IS
+'Returns the row of the `idempotency_keys` view for `idempotency_key` in `queue`, which includes any tenant. Returns no row
+if the key is not stored or has expired. Producers can call it, although they cannot read the view.
+
+Example:
+  SELECT job_id, task FROM alkstore.get_idempotency_key(''emails'', ''event-7'');';
+
 -- The queue_stats view counts each queue's jobs by condition. A paused queue contributes one extra row to the aggregation, so
 -- that it is listed even if it has no jobs.
 CREATE OR REPLACE VIEW @alkstore@.queue_stats AS
@@ -13437,8 +13571,8 @@ Example:
   SELECT * FROM alkstore.doctor;';
 
 -- Triggers that handle or refuse writes through the public views. PostgreSQL would otherwise pass a write on a simple view to its
--- table, and leave the columns and tables that depend on it unchanged. locks, consumers, queue_settings, backlog_history and
--- job_history have no such dependents, so that is correct for them.
+-- table, and leave the columns and tables that depend on it unchanged. locks, consumers, queue_settings, backlog_history,
+-- job_history and idempotency_keys have no such dependents, so that is correct for them.
 --
 -- Changes: the view's table and its dependents, as set_limit, unschedule and discard do.
 -- Locks: the row, or the queue's advisory lock for a limit, and waits for it. Then those of these calls.
@@ -13449,8 +13583,10 @@ AS $$
 BEGIN
   RAISE feature_not_supported USING MESSAGE = format('cannot modify %s; use %s', TG_RELID::regclass, CASE
     WHEN TG_TABLE_NAME IN ('jobs', 'live_job_details') THEN CASE TG_OP
-      WHEN 'INSERT' THEN 'enqueue' WHEN 'UPDATE' THEN 'reschedule, replace_job or revive' ELSE 'cancel or discard' END
-    WHEN TG_TABLE_NAME IN ('dead_jobs', 'dead_job_details') THEN CASE TG_OP WHEN 'INSERT' THEN 'fail' ELSE 'revive or discard' END
+      WHEN 'INSERT' THEN 'enqueue' WHEN 'UPDATE' THEN 'reschedule, set_payload, replace_job or revive' ELSE 'cancel or discard' END
+    WHEN TG_TABLE_NAME IN ('dead_jobs', 'dead_job_details') THEN CASE TG_OP
+      WHEN 'INSERT' THEN 'fail' WHEN 'UPDATE' THEN 'revive or set_payload' ELSE 'revive or discard' END
+    WHEN TG_TABLE_NAME = 'idempotency_keys' THEN 'enqueue_once, or DELETE to free a key'
     WHEN TG_TABLE_NAME IN ('batches', 'child_jobs') THEN CASE TG_OP WHEN 'DELETE' THEN 'cancel or cancel_batch' ELSE 'add_children' END
     WHEN TG_TABLE_NAME IN ('job_history', 'finished_job_details') THEN 'set_history or purge_history'
     WHEN TG_TABLE_NAME IN ('queue_stats', 'queue_totals', 'tenant_stats') THEN 'pause, resume, cancel or erase_tenant'
@@ -13639,6 +13775,8 @@ CREATE OR REPLACE TRIGGER _write_dead_job INSTEAD OF INSERT OR UPDATE OR DELETE 
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT ON @alkstore@.schedules
   FOR EACH ROW EXECUTE FUNCTION @alkstore@._refuse_write();
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT ON @alkstore@.job_history
+  FOR EACH ROW EXECUTE FUNCTION @alkstore@._refuse_write();
+CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT OR UPDATE ON @alkstore@.idempotency_keys
   FOR EACH ROW EXECUTE FUNCTION @alkstore@._refuse_write();
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT OR UPDATE OR DELETE ON @alkstore@.activity
   FOR EACH ROW EXECUTE FUNCTION @alkstore@._refuse_write();
@@ -14461,6 +14599,9 @@ BEGIN
   LOOP
     EXECUTE format('GRANT SELECT ON %s TO %s', ops_view, grantee);
   END LOOP;
+  IF kind = 'operator' THEN
+    EXECUTE format('GRANT DELETE ON %s.idempotency_keys TO %s', schema_id, grantee);
+  END IF;
   PERFORM @alkstore@._grant_tables();
 END $$;
 
@@ -14545,8 +14686,8 @@ AS $$ SELECT @alkstore@._revoke_defaults(grant_application.role); SELECT @alksto
 -- Generated by make generate: grant_application
 COMMENT ON FUNCTION @alkstore@.grant_application(text) IS
 'Allows `role` to enqueue jobs, and to follow or cancel any job by its ID. It grants `version`, `enqueue`,
-`enqueue_batch`, `enqueue_once`, `cancel`, `cancel_batch`, `get_batch`, `get_status`, `payload_limit`. Only the owner of
-the schema can call this function.
+`enqueue_batch`, `enqueue_once`, `get_idempotency_key`, `cancel`, `cancel_batch`, `get_batch`, `get_status`,
+`payload_limit`. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_application(''example_app'');';
@@ -14558,9 +14699,9 @@ AS $$ SELECT @alkstore@._revoke_defaults(grant_producer.role); SELECT @alkstore@
 -- Generated by make generate: grant_producer
 COMMENT ON FUNCTION @alkstore@.grant_producer(text) IS
 'Allows `role` to enqueue jobs and to publish events and messages. It grants `version`, `enqueue`, `enqueue_batch`,
-`enqueue_once`, `replace_job`, `debounce`, `add_children`, `get_batch`, `get_parent`, `outbox_enqueue`, `publish`,
-`publish_batch`, `notify`, `payload_limit`, and the view `child_jobs`. Only the owner of the schema can call this
-function.
+`enqueue_once`, `get_idempotency_key`, `replace_job`, `debounce`, `add_children`, `get_batch`, `get_parent`,
+`outbox_enqueue`, `publish`, `publish_batch`, `notify`, `payload_limit`, and the view `child_jobs`. Only the owner of
+the schema can call this function.
 
 Example:
   SELECT alkstore.grant_producer(''example_app'');';
@@ -14604,8 +14745,9 @@ LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$ SELECT @alkstore@._revoke_defaults(grant_viewer.role); SELECT @alkstore@._grant(grant_viewer.role, 'viewer') $$;
 -- Generated by make generate: grant_viewer
 COMMENT ON FUNCTION @alkstore@.grant_viewer(text) IS
-'Gives `role` read-only access, including to job payloads. It grants `version`, `get_batch`, `get_status`,
-`get_child_results`, `get_history`, `get_job`, and all views. Only the owner of the schema can call this function.
+'Gives `role` read-only access, including to job payloads. It grants `version`, `get_idempotency_key`, `get_batch`,
+`get_status`, `get_child_results`, `get_history`, `get_job`, and all views. Only the owner of the schema can call this
+function.
 
 Example:
   SELECT alkstore.grant_viewer(''example_app'');';
@@ -14617,9 +14759,9 @@ AS $$ SELECT @alkstore@._revoke_defaults(grant_operator.role); SELECT @alkstore@
 -- Generated by make generate: grant_operator
 COMMENT ON FUNCTION @alkstore@.grant_operator(text) IS
 'Allows `role` to administer jobs and queues. It grants `version`, `notify_default`, `set_notify_default`, `cancel`,
-`reschedule`, `revive`, `discard`, `pause`, `resume`, `cancel_batch`, `set_history`, `purge_history`, `set_dead_notice`,
-`erase_tenant`, `set_limit`, `set_shared_limit`, `outbox_cancel`, `unsubscribe`, `set_payload_limit`, and everything
-that the other grant functions do. Only the owner of the schema can call this function.
+`reschedule`, `set_payload`, `revive`, `discard`, `pause`, `resume`, `cancel_batch`, `set_history`, `purge_history`,
+`set_dead_notice`, `erase_tenant`, `set_limit`, `set_shared_limit`, `outbox_cancel`, `unsubscribe`, `set_payload_limit`,
+and everything that the other grant functions do. Only the owner of the schema can call this function.
 
 Example:
   SELECT alkstore.grant_operator(''example_app'');';
@@ -14966,7 +15108,8 @@ BEGIN
       ('{0, 23, 0}', 'EXECUTE ON FUNCTION', 'ack_jobs', '{ack, ack_batch, settle_batch}'),
       ('{0, 23, 0}', 'SELECT ON', '_idempotency_key', '{_job}'),
       ('{0, 23, 0}', 'SELECT ON', '_turn', '{_job}'),
-      ('{0, 24, 0}', 'SELECT ON', '_jobs_by_retry', '{queue_stats}')
+      ('{0, 24, 0}', 'SELECT ON', '_jobs_by_retry', '{queue_stats}'),
+      ('{0, 26, 0}', 'EXECUTE ON FUNCTION', 'get_idempotency_key', '{enqueue_once}')
       -- End of generated lines
     ) n (since, privilege, item, held) ON g.name = ANY (n.held::text[])
     WHERE g.privilege IN ('SELECT', 'EXECUTE') AND current_setting('alkstore.upgrade_from')::int[] < n.since::int[]

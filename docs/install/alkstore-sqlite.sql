@@ -126,7 +126,8 @@ WITH lost(name, holds) AS (
     ('__alkstore_queue_limit', 'queue limits', 8, NULL),
     ('__alkstore_schedule_detail', 'schedule options', 10, NULL),
     ('__alkstore_planned_run', 'planned runs', 10, NULL),
-    ('__alkstore_idempotency_key', 'idempotency keys', 23, NULL),
+    ('__alkstore_idempotency_key', 'idempotency keys', 23, '__alkstore_idempotency_key_2'),
+    ('__alkstore_idempotency_key_2', 'idempotency keys', 26, NULL),
     ('__alkstore_queue_setting', 'queue settings', 11, NULL),
     ('__alkstore_attempt', 'history', 11, NULL),
     ('__alkstore_child', 'batches', 11, NULL),
@@ -184,6 +185,7 @@ FROM sqlite_schema
 WHERE name NOT GLOB '__alkstore_*' AND name NOT IN replaced AND (
   type = 'trigger' AND tbl_name COLLATE NOCASE IN replaced
   OR lower(sql) || ' ' GLOB '*__alkstore_job[^_a-z0-9]*'
+  OR lower(sql) || ' ' GLOB '*__alkstore_idempotency_key[^_a-z0-9]*'
   OR lower(sql) || ' ' GLOB '*__alkstore_schedule[^_a-z0-9]*')
 GROUP BY NULL;  -- yields no row if there are no such objects
 
@@ -354,6 +356,7 @@ DROP VIEW IF EXISTS main.__alkstore_skip_until;
 DROP VIEW IF EXISTS main.__alkstore_start_deleting;
 DROP VIEW IF EXISTS main.__alkstore_start_search;
 DROP VIEW IF EXISTS main.__alkstore_store_limit;
+DROP VIEW IF EXISTS main.__alkstore_store_payload;
 DROP VIEW IF EXISTS main.__alkstore_sweep_expired;
 DROP VIEW IF EXISTS main.__alkstore_sweep_step;
 DROP VIEW IF EXISTS main.__alkstore_take;
@@ -407,6 +410,7 @@ DROP VIEW IF EXISTS main.alkstore_finished_job_details;
 DROP VIEW IF EXISTS main.alkstore_fire_schedules;
 DROP VIEW IF EXISTS main.alkstore_fired;
 DROP VIEW IF EXISTS main.alkstore_heartbeat;
+DROP VIEW IF EXISTS main.alkstore_idempotency_keys;
 DROP VIEW IF EXISTS main.alkstore_job_history;
 DROP VIEW IF EXISTS main.alkstore_jobs;
 DROP VIEW IF EXISTS main.alkstore_lead_schedules;
@@ -447,6 +451,7 @@ DROP VIEW IF EXISTS main.alkstore_schedules;
 DROP VIEW IF EXISTS main.alkstore_set_dead_notice;
 DROP VIEW IF EXISTS main.alkstore_set_history;
 DROP VIEW IF EXISTS main.alkstore_set_limit;
+DROP VIEW IF EXISTS main.alkstore_set_payload;
 DROP VIEW IF EXISTS main.alkstore_set_payload_limit;
 DROP VIEW IF EXISTS main.alkstore_set_progress;
 DROP VIEW IF EXISTS main.alkstore_set_result;
@@ -3203,6 +3208,55 @@ BEGIN
   WHERE id = NEW.id;
 END;
 
+-- alkstore_set_payload: Replaces the `payload` of the pending, lapsed or dead job `job_id` of `queue`. The job keeps
+-- its ID, state, options, keys, batch and place in the queue. The payload of a notice cannot be changed.
+--
+-- With `RETURNING`, the statement returns a row if the job now has this payload, and no row if it is missing or has a
+-- valid claim.
+--
+-- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option.
+--
+-- Example:
+--   INSERT INTO alkstore_set_payload(queue, job_id, payload) VALUES ('emails', 1, '{"to": 8}') RETURNING job_id;
+
+-- Changes: __alkstore_job_2 or __alkstore_dead_job, and __alkstore_payload.
+CREATE VIEW IF NOT EXISTS alkstore_set_payload(queue, job_id, payload) AS SELECT NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_set_payload_call INSTEAD OF INSERT ON alkstore_set_payload
+BEGIN
+  INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_check_payload VALUES (NEW.payload);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
+    SELECT 1 FROM __alkstore_job_2
+    WHERE id = NEW.job_id AND queue = NEW.queue
+      AND (claim_expires_at IS NULL OR claim_expires_at < (SELECT now FROM __alkstore_clock))
+    UNION ALL
+    SELECT 1 FROM __alkstore_dead_job WHERE id = NEW.job_id AND queue = NEW.queue);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: the payload of a notice cannot be changed')
+  FROM __alkstore_notice WHERE id = NEW.job_id;
+  INSERT INTO __alkstore_store_payload(id, payload)
+  VALUES (
+    NEW.job_id,
+    -- A REAL is printed exactly: see core/payload.sql.
+    iif(typeof(NEW.payload) = 'real', (
+      SELECT printf(
+        CASE NEW.payload WHEN round(NEW.payload) THEN '%d' WHEN round(NEW.payload * s) / s THEN '%.15g' ELSE '%!.17g' END,
+        NEW.payload)
+      FROM (SELECT CAST('1e' || max(0, 15 - length(CAST(abs(NEW.payload) AS INTEGER))) AS REAL) AS s)), NEW.payload));
+END;
+
+-- Replaces the payload of the live or dead job `id`. A large payload is stored outside the job's row (tables.sql).
+CREATE VIEW IF NOT EXISTS __alkstore_store_payload(id, payload) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_store_payload_call INSTEAD OF INSERT ON __alkstore_store_payload
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_payload WHERE id = NEW.id AND payload = NEW.payload)
+BEGIN
+  DELETE FROM __alkstore_payload WHERE id = NEW.id;
+  INSERT INTO __alkstore_payload(id, payload) SELECT NEW.id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;
+  UPDATE __alkstore_job_2 SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
+  UPDATE __alkstore_dead_job SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
+END;
+
 -- alkstore_replace_job: Replaces the payload of the job of `queue` that has `unique_key` and is waiting for its first
 -- claim. To add a job if there is none, use `alkstore_debounce`.
 --
@@ -3270,9 +3324,7 @@ BEGIN
   INSERT INTO __alkstore_move_to(id, run_at, now)
   SELECT j.id, min(c.now + NEW.delay_s, coalesce(j.created_at + NEW.max_delay_s, c.now + NEW.delay_s)), c.now
   FROM __alkstore_job_2 j, __alkstore_clock c WHERE j.id = NEW.id;
-  DELETE FROM __alkstore_payload WHERE id = NEW.id;
-  INSERT INTO __alkstore_payload(id, payload) SELECT NEW.id, NEW.payload WHERE length(CAST(NEW.payload AS BLOB)) > 2000;
-  UPDATE __alkstore_job_2 SET payload = iif(length(CAST(NEW.payload AS BLOB)) <= 2000, NEW.payload, NULL) WHERE id = NEW.id;
+  INSERT INTO __alkstore_store_payload(id, payload) VALUES (NEW.id, NEW.payload);
 END;
 
 -- alkstore_debounce: Turns a burst of calls into one job with the last `payload`. If a job of `queue` with `unique_key` is
@@ -3697,22 +3749,26 @@ END;
 --   INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('emails', 'event-7', '{"to": 7}')
 --   RETURNING (SELECT job_id FROM alkstore_enqueued_once), (SELECT added FROM alkstore_enqueued_once);
 
--- Changes: __alkstore_idempotency_key, __alkstore_enqueued_once, and the tables that alkstore_enqueue changes.
+-- Changes: __alkstore_idempotency_key_2, __alkstore_enqueued_once, and the tables that alkstore_enqueue changes.
 CREATE VIEW IF NOT EXISTS alkstore_enqueue_once(
   queue, idempotency_key, payload, idempotency_ttl_s, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s,
   backoff_base_s, dead_letter_retention_s, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 -- The PostgreSQL file explains the columns.
-CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (
+CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key_2 (
   suffix   TEXT NOT NULL,
   queue    TEXT NOT NULL,
   key      TEXT NOT NULL,
   job_id   INTEGER NOT NULL,
-  prune_at INTEGER NOT NULL
+  prune_at INTEGER NOT NULL,
+  task     TEXT
 );
-CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_idempotency_key_name ON __alkstore_idempotency_key (suffix, queue, key);
-CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_prune ON __alkstore_idempotency_key (prune_at);
+CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_name ON __alkstore_idempotency_key_2 (suffix, queue, key);
+CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idempotency_key_2 (prune_at);
+-- For alkstore_idempotency_keys. The expression is the tenant.
+CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (
+  key, CAST(substr(nullif(suffix, ''), 9) AS TEXT));
 
 CREATE TABLE IF NOT EXISTS __alkstore_enqueued_once (id INTEGER PRIMARY KEY, job_id INTEGER, added INTEGER);
 
@@ -3743,7 +3799,7 @@ BEGIN
 
   DELETE FROM __alkstore_enqueued_once WHERE id = 1;
   INSERT INTO __alkstore_enqueued_once(id, job_id, added)
-  SELECT 1, job_id, 0 FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name
+  SELECT 1, job_id, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
     AND prune_at >= (SELECT now FROM __alkstore_clock);
   INSERT INTO alkstore_enqueue(
@@ -3753,11 +3809,14 @@ BEGIN
     NEW.backoff_base_s, NEW.dead_letter_retention_s, NULL, NULL, NEW.serial_key
   WHERE NOT EXISTS (SELECT 1 FROM __alkstore_enqueued_once);
   INSERT INTO __alkstore_enqueued_once(id, job_id, added) VALUES (1, last_insert_rowid(), 1) ON CONFLICT DO NOTHING;
-  INSERT INTO __alkstore_idempotency_key(suffix, queue, key, job_id, prune_at)
+  INSERT INTO __alkstore_idempotency_key_2(suffix, queue, key, job_id, prune_at, task)
   SELECT substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')), NEW.queue, NEW.idempotency_key, job_id,
-    now + coalesce(NEW.idempotency_ttl_s, 86400)
+    now + coalesce(NEW.idempotency_ttl_s, 86400),
+    -- ops/job_details.sql explains the GLOB.
+    (SELECT task FROM (SELECT json_extract(NEW.payload, '$.task') AS task WHERE json_type(NEW.payload, '$.task') = 'text')
+     WHERE length(CAST(task AS BLOB)) <= 255 /* max_task_bytes */ AND task NOT GLOB char(42, 65533, 42) AND NOT instr(task, char(0)))
   FROM __alkstore_enqueued_once, __alkstore_clock WHERE added
-  ON CONFLICT DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at;
+  ON CONFLICT DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at, task = excluded.task;
   -- This keeps the table bounded without sweeps.
   INSERT INTO __alkstore_prune_keys VALUES (2);
 END;
@@ -3768,7 +3827,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_prune_keys(n) AS SELECT NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_prune_keys_call INSTEAD OF INSERT ON __alkstore_prune_keys
 BEGIN
   INSERT INTO __alkstore_delete_key
-  SELECT rowid FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_prune
+  SELECT rowid FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_prune
   WHERE prune_at < (SELECT now FROM __alkstore_clock) LIMIT NEW.n;
 END;
 
@@ -3777,7 +3836,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_delete_key(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_delete_key_call INSTEAD OF INSERT ON __alkstore_delete_key
 BEGIN
-  DELETE FROM __alkstore_idempotency_key WHERE rowid = NEW.id;
+  DELETE FROM __alkstore_idempotency_key_2 WHERE rowid = NEW.id;
 END;
 
 -- alkstore_next_due: Shows, for each `queue`, the earliest time (`next_due`) at which a claim would find a job. A worker
@@ -6375,10 +6434,10 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_erase_settings_call INSTEAD OF INSERT ON
 WHEN (SELECT done FROM alkstore_deleted)
 BEGIN
   INSERT INTO __alkstore_delete_key
-  SELECT rowid FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name WHERE suffix = NEW.suffix LIMIT 20 * max(NEW.n, 100);
+  SELECT rowid FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name WHERE suffix = NEW.suffix LIMIT 20 * max(NEW.n, 100);
   -- With n = 0, this reports that the erasure is not done.
   INSERT INTO __alkstore_count_deleted
-  SELECT 0, 0 FROM __alkstore_idempotency_key INDEXED BY __alkstore_idempotency_key_name WHERE suffix = NEW.suffix LIMIT 1;
+  SELECT 0, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name WHERE suffix = NEW.suffix LIMIT 1;
   DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_turn WHERE EXISTS (
     SELECT 1 FROM json_each(json_insert(recent, '$[#]', served, '$[#]', goal, '$[#]', scanned)) WHERE value = queue || NEW.suffix);
@@ -6873,6 +6932,37 @@ SELECT
 FROM __alkstore_queue_spans s CROSS JOIN __alkstore_attempt j INDEXED BY __alkstore_attempt_prune
 WHERE j.queue >= s.low AND j.queue < s.high AND j.payload IS NOT NULL;  -- only a job's last attempt has the payload
 
+-- alkstore_idempotency_keys: Lists the idempotency keys that have not expired. A filter on `idempotency_key` uses an
+-- index. Deleting a row frees the key, and does not affect its job.
+--
+-- - `queue`, `tenant`: the base queue, and the tenant or NULL.
+-- - `full_queue`: the queue name that calls need, such as `emails/tenant=acme`.
+-- - `idempotency_key`, `job_id`: the key and its job, which may have ended.
+-- - `task`: the string under the top-level key `task` of the enqueued payload, or NULL.
+-- - `expires_at`: the last second in which the key prevents duplicates.
+--
+-- Example:
+--   SELECT full_queue, job_id, task FROM alkstore_idempotency_keys WHERE idempotency_key = 'event-7';
+CREATE VIEW IF NOT EXISTS alkstore_idempotency_keys AS
+SELECT
+  substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue,
+  CAST(substr(nullif(suffix, ''), 9) AS TEXT) AS tenant,
+  queue AS full_queue,
+  key AS idempotency_key,
+  job_id,
+  task,
+  prune_at AS expires_at
+FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_lookup
+WHERE prune_at >= (SELECT now FROM __alkstore_clock);
+
+-- Changes: __alkstore_idempotency_key_2.
+CREATE TRIGGER IF NOT EXISTS __alkstore_idempotency_keys_delete INSTEAD OF DELETE ON alkstore_idempotency_keys
+BEGIN
+  INSERT INTO __alkstore_delete_key
+  SELECT rowid FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
+  WHERE suffix = coalesce('/tenant=' || OLD.tenant, '') AND queue = OLD.full_queue AND key = OLD.idempotency_key;
+END;
+
 -- alkstore_queue_stats: Counts the jobs of each queue that has jobs or is paused.
 --
 -- - `queue`: the queue name. Each tenant has a row of its own, and `alkstore_queue_totals` adds them up.
@@ -7287,7 +7377,7 @@ FROM json_each(
   "__alkstore_cancelled", "__alkstore_child", "__alkstore_claim_stop", "__alkstore_claimed", "__alkstore_consumer",
   "__alkstore_dead_job", "__alkstore_deleted", "__alkstore_deletion_scan", "__alkstore_ended_batch",
   "__alkstore_enqueued_once", "__alkstore_event", "__alkstore_fired", "__alkstore_gathered",
-  "__alkstore_idempotency_key", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
+  "__alkstore_idempotency_key_2", "__alkstore_inherited_limit", "__alkstore_job_2", "__alkstore_key", "__alkstore_lock",
   "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
   "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
   "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
@@ -7296,11 +7386,12 @@ FROM json_each(
 "index": ["__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune",
   "__alkstore_backlog_sample_age", "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent",
   "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died",
-  "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_idempotency_key_name",
-  "__alkstore_idempotency_key_prune", "__alkstore_job_2_alone", "__alkstore_job_2_due", "__alkstore_job_2_expires",
-  "__alkstore_job_2_ready", "__alkstore_key_serial", "__alkstore_key_unique", "__alkstore_lock_expires",
-  "__alkstore_receipt_kept", "__alkstore_receipt_request", "__alkstore_schedule_2_due", "__alkstore_status_parent",
-  "__alkstore_status_prune", "__alkstore_task_activity_age", "__alkstore_task_activity_key"],
+  "__alkstore_ended_batch_prune", "__alkstore_event_stream", "__alkstore_idempotency_key_2_lookup",
+  "__alkstore_idempotency_key_2_name", "__alkstore_idempotency_key_2_prune", "__alkstore_job_2_alone",
+  "__alkstore_job_2_due", "__alkstore_job_2_expires", "__alkstore_job_2_ready", "__alkstore_key_serial",
+  "__alkstore_key_unique", "__alkstore_lock_expires", "__alkstore_receipt_kept", "__alkstore_receipt_request",
+  "__alkstore_schedule_2_due", "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age",
+  "__alkstore_task_activity_key"],
 "view": ["__alkstore_acquire_lock", "__alkstore_add_activity", "__alkstore_add_child", "__alkstore_add_keys",
   "__alkstore_add_receipt", "__alkstore_add_task_period", "__alkstore_admit", "__alkstore_admit_shared",
   "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of", "__alkstore_batch_counts",
@@ -7338,33 +7429,33 @@ FROM json_each(
   "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
   "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
   "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
-  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_sweep_expired", "__alkstore_sweep_step",
-  "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch",
-  "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
-  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
-  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
-  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
-  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
-  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
-  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
-  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
-  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
-  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-  "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result", "alkstore_set_schedule",
-  "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits", "alkstore_status", "alkstore_streams",
-  "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats",
-  "alkstore_tenant_stats", "alkstore_trigger_run", "alkstore_trigger_schedule", "alkstore_trim_stream",
-  "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule", "alkstore_unsubscribe", "alkstore_version",
-  "alkstore_workers"],
+  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
+  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state",
+  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
+  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
+  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
+  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
+  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
+  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
+  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+  "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
+  "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
+  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
+  "alkstore_recover_claims", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
+  "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
+  "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
+  "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history",
+  "alkstore_set_limit", "alkstore_set_payload", "alkstore_set_payload_limit", "alkstore_set_progress",
+  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
+  "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
@@ -7398,18 +7489,18 @@ FROM json_each(
   "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
   "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
   "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
-  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_inherit_limit_call",
-  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
-  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
-  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
-  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
-  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
-  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
-  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
-  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call", "__alkstore_notify_call",
-  "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named",
-  "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call",
-  "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete",
+  "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
+  "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
+  "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
+  "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
+  "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
+  "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
+  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
+  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
+  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
+  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
+  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
   "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call", "__alkstore_prune_locks_call",
   "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call",
   "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
@@ -7427,17 +7518,18 @@ FROM json_each(
   "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
   "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused", "__alkstore_send_notice_call",
   "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
-  "__alkstore_set_limit_call", "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call",
-  "__alkstore_set_result_call", "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call",
-  "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail",
-  "__alkstore_settle_heartbeat", "__alkstore_settle_release", "__alkstore_settle_retry",
-  "__alkstore_shared_limits_delete_refused", "__alkstore_shared_limits_insert_refused",
+  "__alkstore_set_limit_call", "__alkstore_set_payload_call", "__alkstore_set_payload_limit_call",
+  "__alkstore_set_progress_call", "__alkstore_set_result_call", "__alkstore_set_schedule_call",
+  "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
+  "__alkstore_settle_decline", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
+  "__alkstore_settle_retry", "__alkstore_shared_limits_delete_refused", "__alkstore_shared_limits_insert_refused",
   "__alkstore_shared_limits_update_refused", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
-  "__alkstore_start_search_call", "__alkstore_store_limit_call", "__alkstore_subscribe_call",
-  "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call",
-  "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call", "__alkstore_trigger_run_call",
-  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
-  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+  "__alkstore_start_search_call", "__alkstore_store_limit_call", "__alkstore_store_payload_call",
+  "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
+  "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call",
+  "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
+  "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call",
+  "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name
@@ -8046,7 +8138,7 @@ BEGIN
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_jobs_update_refused INSTEAD OF UPDATE ON alkstore_jobs
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_replace_job or alkstore_revive');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_set_payload, alkstore_replace_job or alkstore_revive');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_jobs_delete_refused INSTEAD OF DELETE ON alkstore_jobs
 BEGIN
@@ -8055,7 +8147,7 @@ END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_live_job_details_update_refused INSTEAD OF UPDATE ON alkstore_live_job_details
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule or alkstore_replace_job');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule, alkstore_set_payload or alkstore_replace_job');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_live_job_details_delete_refused INSTEAD OF DELETE ON alkstore_live_job_details
 BEGIN
@@ -8064,7 +8156,7 @@ END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_dead_jobs_update_refused INSTEAD OF UPDATE ON alkstore_dead_jobs
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive or alkstore_set_payload');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_dead_jobs_delete_refused INSTEAD OF DELETE ON alkstore_dead_jobs
 BEGIN
@@ -8265,6 +8357,23 @@ FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY 
 WHERE c.outcome = 'dead' AND EXISTS (SELECT 1 FROM main.__alkstore_job_2 j WHERE j.id = c.id);
 
 DROP TABLE main.__alkstore_old_parent;
+
+-- Upgrades from releases before 0.26.0: moves the idempotency keys to __alkstore_idempotency_key_2, which adds task.
+--
+-- Changes: copies __alkstore_idempotency_key to __alkstore_idempotency_key_2, and drops it. The steps are the same as in 0.2.0.sql.
+CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (suffix, queue, key, job_id, prune_at);
+
+INSERT OR IGNORE INTO __alkstore_idempotency_key_2 (suffix, queue, key, job_id, prune_at)  -- a caller may have committed a failed upgrade
+SELECT suffix, queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key;
+
+-- If the copy failed, the recorded error makes core/upgraded.sql roll back the DROP.
+SAVEPOINT alkstore;
+INSERT INTO __alkstore_install_error
+SELECT 'the upgrade could not copy all rows to the new table'
+WHERE EXISTS (
+  SELECT 1 FROM main.__alkstore_idempotency_key o WHERE NOT EXISTS (
+    SELECT 1 FROM main.__alkstore_idempotency_key_2 n WHERE n.suffix = o.suffix AND n.queue = o.queue AND n.key = o.key));
+DROP TABLE main.__alkstore_idempotency_key;
 
 
 -- Repairs, the version number and the final check

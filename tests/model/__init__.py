@@ -35,7 +35,7 @@ The state machine:
     erasure_steps   erase_tenant and purge_history
     tenant_steps    the limits of a prefix, claims for tenants, and the views of job details
     history_steps   set_history, set_dead_notice, get_history, is_notice and sweeps in batches
-    pending_steps   reschedule and replace_job
+    pending_steps   reschedule, set_payload and replace_job
     schedule_steps  define, extend, fire and trigger schedules
     stream_steps    publish, subscribe, read and trim
     comparison      the comparison of jobs, limits, history, children and tenants after every step

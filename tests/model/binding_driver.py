@@ -159,6 +159,10 @@ class BindingDriver(Driver):
         named = {"delay_s": delay_s, "run_at": _to_datetime(run_at), "priority": priority}
         return bool(self._by_stored_name(queue).reschedule(id, **named, tx=self._tx))
 
+    def set_payload(self, queue: str, id: int, payload: str) -> bool:
+        text = alkstore.RawJson(payload)
+        return bool(self._by_stored_name(queue).set_payload(id, text, tx=self._tx))
+
     def replace_job(self, queue: str, key: str, payload: str, *delays: int | None) -> bool:
         named = dict(zip(("delay_s", "max_delay_s"), delays, strict=True))
         text = alkstore.RawJson(payload)

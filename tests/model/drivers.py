@@ -289,6 +289,14 @@ class Postgres(Driver, streams.Postgres):
         sql = "SELECT alkstore.replace_job(%s, %s, %s::text, %s::bigint, %s::bigint)"
         return bool(self.run(sql, queue, key, payload, *delays)[0][0])
 
+    def set_payload(self, queue: str, id: int, payload: str) -> bool:
+        sql = "SELECT alkstore.set_payload(%s, %s::bigint, %s::text)"
+        return bool(self.run(sql, queue, id, payload)[0][0])
+
+    def idempotency_key(self, queue: str, key: str) -> list[Row]:
+        columns = "job_id, extract(epoch FROM expires_at)::bigint"
+        return self.run(f"SELECT {columns} FROM alkstore.get_idempotency_key(%s, %s)", queue, key)
+
     def enqueue_once(self, queue: str, key: str, payload: str, options: dict[str, Any]) -> Row:
         names = ", ".join(map(self._option, options))
         sql = f"SELECT * FROM alkstore.enqueue_once(%s, %s, %s::text, {names})"
@@ -601,6 +609,16 @@ class Sqlite(Driver, streams.Sqlite):
             "VALUES (?, ?, ?, ?, ?) RETURNING queue"
         )
         return bool(self.run(sql, queue, key, payload, *delays))
+
+    def set_payload(self, queue: str, id: int, payload: str) -> bool:
+        sql = "INSERT INTO alkstore_set_payload VALUES (?, ?, ?) RETURNING job_id"
+        return bool(self.run(sql, queue, id, payload))
+
+    def idempotency_key(self, queue: str, key: str) -> list[Row]:
+        sql = """
+            SELECT job_id, expires_at FROM alkstore_idempotency_keys
+            WHERE full_queue = ? AND idempotency_key = ?"""
+        return self.run(sql, queue, key)
 
     def enqueue_once(self, queue: str, key: str, payload: str, options: dict[str, Any]) -> Row:
         sql = f"""

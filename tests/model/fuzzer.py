@@ -178,6 +178,7 @@ COMMON_CALLS: dict[str, tuple[str, ...]] = {
     "set_progress": ("queue", "job_id", "attempt", "progress"),
     "set_result": ("queue", "job_id", "attempt", "result", "error"),
     "cancel_batch": ("queue", "job_id", "n"),
+    "set_payload": ("queue", "job_id", "payload"),
     "reschedule": ("queue", "job_id", "delay_s", "run_at", "priority"),
     "replace_job": ("queue", "unique_key", "payload", "delay_s", "max_delay_s"),
     "debounce": ("queue", "payload", "delay_s", "max_delay_s", *OPTIONS[2:]),
@@ -232,6 +233,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "get_child_results": ("queue", "job_id"),
         "get_batch": ("queue", "job_id"),
         "get_parent": ("queue", "job_id"),
+        "get_idempotency_key": ("queue", "idempotency_key"),
         "is_notice": ("queue", "job_id"),
         "next_due": ("queue",),
         "active_tenants": ("queue", "after", "n"),
@@ -303,7 +305,7 @@ class Fuzzer:
                 given.append(argument)
         if call == "replace_job":
             given = [*dict.fromkeys([*given, "unique_key", *["delay_s"] * rng.randint(0, 1)])]
-        if call == "enqueue_once":
+        if call in ("enqueue_once", "get_idempotency_key"):
             given = [*dict.fromkeys([*given, "idempotency_key"])]
         if call == "debounce":
             given = [*dict.fromkeys([*given, "unique_key", "delay_s"])]

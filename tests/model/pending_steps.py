@@ -1,4 +1,4 @@
-"""State machine steps that change a pending job: reschedule and replace_job."""
+"""State machine steps that change a pending job: reschedule, set_payload and replace_job."""
 
 from __future__ import annotations
 
@@ -23,6 +23,19 @@ class PendingSteps(MachineBase):
         self.assert_same_outcome(
             lambda: self.model.reschedule(queue, id, *arguments),
             lambda driver: driver.reschedule(queue, self.engine_id(driver, id), *arguments),
+        )
+
+    def set_payload(self, rng: Random) -> None:
+        queue, id = self.choose_queue(rng), rng.randint(0, len(self.ids) + 1)
+        if (jobs := self.model.live | self.model.dead) and rng.random() < 0.9:
+            job = rng.choice(list(jobs.values()))
+            queue, id = queue if rng.random() < 0.2 else job.queue, job.id
+        padding = " " * rng.choice((2, 2500))  # Large payloads are stored separately.
+        payload = f'{{"corrected":{padding}{len(self.step_log)}}}'
+        self.log_step(f"set the payload of {id} in {queue}")
+        self.assert_same_outcome(
+            lambda: self.model.set_payload(queue, id, payload),
+            lambda driver: driver.set_payload(queue, self.engine_id(driver, id), payload),
         )
 
     def replace_job(self, rng: Random) -> None:

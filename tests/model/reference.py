@@ -262,6 +262,17 @@ class Model(Streams):
             job.priority = priority
         return True
 
+    def set_payload(self, queue: str, id: int, payload: str) -> bool:
+        job = self.live.get(id) or self.dead.get(id)
+        if job is None or job.queue != queue:
+            return False
+        if id in self.live and (job.claim_expires_at or 0) >= self.now:
+            return False
+        if job.is_notice:
+            raise InvalidOption
+        job.payload = payload
+        return True
+
     def replace_job(
         self,
         queue: str,

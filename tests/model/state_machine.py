@@ -62,7 +62,7 @@ HISTORY_WEIGHTS = {
 PENDING_WEIGHTS = {
     "reschedule": 16, "replace_job": 16, "enqueue": 5, "enqueue_unique": 12, "claim": 8, "ack": 3,
     "retry": 5, "fail": 1, "revive": 1, "cancel": 2, "move_clock": 6, "jump_to_deadline": 8,
-    "debounce": 12, "begin_or_savepoint": 1, "commit_or_rollback": 2,
+    "debounce": 12, "set_payload": 6, "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
 CHILD_WEIGHTS = {
     "enqueue_parent": 12, "add_children": 20, "end_related": 14, "enqueue": 8, "enqueue_batch": 2,
@@ -197,6 +197,10 @@ class StateMachine(
             self.map_ids(first, [id for id, _ in results])
             self.model.idempotency_keys[queue, "k"] = first, self.model.now + ttl_s
         assert [id for id, _ in results] == self.ids[first]
+        self.assert_agree(
+            [self.model.idempotency_keys[queue, "k"]],
+            lambda driver: self.in_model_ids(driver, driver.idempotency_key(queue, "k")),
+        )
 
     def debounce(self, rng: Random) -> None:
         queue, payload = self.choose_queue(rng, "a"), str(len(self.step_log))

@@ -13,7 +13,7 @@ from importlib import import_module
 from pathlib import Path
 from typing import Any
 
-from alkstore import StopToken
+from alkstore import RawJson, StopToken
 from tests.torture.app_changes import log_schedule_call, mark
 from tests.torture.app_history import token_in
 from tests.torture.app_tasks import (
@@ -41,7 +41,7 @@ STEP_WEIGHTS = {
     "enqueue_job": 2, "enqueue_batch": 5, "enqueue_unique": 2, "add_unique_child": 2, "debounce": 6,
     "cancel": 2, "revive": 3, "change_schedule": 3, "pause_or_resume": 3,
     "revive_child": 4, "cancel_batch": 4, "finish_cancel": 1, "count_batch": 2, "erase": 1,
-    "follow": 2, "enqueue_new_task": 2, "end_claims": 1, "enqueue_burst": 1,
+    "follow": 2, "enqueue_new_task": 2, "end_claims": 1, "enqueue_burst": 1, "set_payload": 2,
 }  # fmt: skip
 MAX_LIVE_JOBS = 120  # Clients wait at this backlog, so a slow machine has no more to drain.
 MAX_NEW_JOBS = 12  # So that the jobs that no worker can run never fill that backlog.
@@ -204,6 +204,17 @@ class Client(Actor):
         self.on_some_job(
             "cancel", f"state = '{state}'", lambda queue, id: queue.cancel(id, tx=self.tx)
         )
+
+    def set_payload(self) -> None:
+        """Append a space, which the audit can see although the task's arguments stay the same."""
+
+        def correct(queue: Any, id: int) -> bool:
+            sql = f"SELECT CAST(payload AS text) FROM {JOBS_VIEW[self.engine]} WHERE job_id = {id}"
+            rows = self.query(sql)
+            return bool(rows and queue.set_payload(id, RawJson(rows[0][0] + " "), tx=self.tx))
+
+        state = self.rng.choice(("pending", "pending", "processing", "dead"))
+        self.on_some_job("set_payload", f"state = '{state}'", correct)
 
     def revive(self, where: str = "TRUE") -> None:
         def revive(queue: Any, id: int) -> bool:

@@ -56,6 +56,7 @@ REQUIRED = (
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
     "claims of the last shared slot", *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
     *audit_app_status.REQUIRED, *audit_app_stops.REQUIRED, *audit_app_counts.REQUIRED,
+    "payloads corrected",
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -208,6 +209,19 @@ def check_debouncing(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
                 yield f"debounced job {first.id} overtook job {second.id}"
 
 
+def check_corrections(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """Only an accepted set_payload changes a payload, and never during a valid claim."""
+    for job in history.jobs.values():
+        for old, new in pairwise(job.changes):
+            if old.payload == new.payload or "debounce_s" in job.options:
+                continue
+            stats["payloads corrected"] += 1
+            if max(accepted(job.named("set_payload"))) == 0:
+                yield f"{job} got another payload without a set_payload"
+            if (new.claim_expires_at or 0) >= new.now:
+                yield f"{job} got another payload while it was running"
+
+
 def is_older(history: AppHistory, *payloads: str | None) -> bool:
     first, second = (history.requests.get(token_in(payload)) for payload in payloads)
     return bool(first and second and certainly_before(first.call, second.call))
@@ -318,4 +332,5 @@ CHECKS = (
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
     *audit_app_batches.CHECKS, audit_app_erasure.check_erasures, *audit_app_status.CHECKS,
     *audit_app_stops.CHECKS, audit_app_counts.check_task_counts, app_waits.check_waits,
+    check_corrections,
 )  # fmt: skip

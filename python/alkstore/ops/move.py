@@ -53,7 +53,7 @@ _TABLES: dict[str, tuple[str, dict[str, str]]] = {
     "_job": ("__alkstore_job_2", _SIDE_TABLE_COLUMNS | _JOB_STATE_COLUMNS),
     "_dead_job": ("__alkstore_dead_job", _SIDE_TABLE_COLUMNS),
     "_keyed_job": (_KEYED_JOBS, {}),
-    "_idempotency_key": ("__alkstore_idempotency_key", {}),
+    "_idempotency_key": ("__alkstore_idempotency_key_2", {}),
     "_child": (
         "__alkstore_child",
         {"job_id": "id", "watched": "0", "outcome": "coalesce(outcome, 'live')"},

@@ -79,7 +79,8 @@ BEGIN
       ('recover_claims', '{heartbeat, end_claims}', 'recover_claims'),
       ('claim_next', '{claim, claim_with_capacity, claim_with_key_prefetch}', 'claim_next'),
       ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs'),
-      ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry')
+      ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry'),
+      ('get_idempotency_key', '{enqueue_once}', 'get_idempotency_key')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -1,6 +1,6 @@
 -- Triggers that handle or refuse writes through the public views. PostgreSQL would otherwise pass a write on a simple view to its
--- table, and leave the columns and tables that depend on it unchanged. locks, consumers, queue_settings, backlog_history and
--- job_history have no such dependents, so that is correct for them.
+-- table, and leave the columns and tables that depend on it unchanged. locks, consumers, queue_settings, backlog_history,
+-- job_history and idempotency_keys have no such dependents, so that is correct for them.
 --
 -- Changes: the view's table and its dependents, as set_limit, unschedule and discard do.
 -- Locks: the row, or the queue's advisory lock for a limit, and waits for it. Then those of these calls.
@@ -11,8 +11,10 @@ AS $$
 BEGIN
   RAISE feature_not_supported USING MESSAGE = format('cannot modify %s; use %s', TG_RELID::regclass, CASE
     WHEN TG_TABLE_NAME IN ('jobs', 'live_job_details') THEN CASE TG_OP
-      WHEN 'INSERT' THEN 'enqueue' WHEN 'UPDATE' THEN 'reschedule, replace_job or revive' ELSE 'cancel or discard' END
-    WHEN TG_TABLE_NAME IN ('dead_jobs', 'dead_job_details') THEN CASE TG_OP WHEN 'INSERT' THEN 'fail' ELSE 'revive or discard' END
+      WHEN 'INSERT' THEN 'enqueue' WHEN 'UPDATE' THEN 'reschedule, set_payload, replace_job or revive' ELSE 'cancel or discard' END
+    WHEN TG_TABLE_NAME IN ('dead_jobs', 'dead_job_details') THEN CASE TG_OP
+      WHEN 'INSERT' THEN 'fail' WHEN 'UPDATE' THEN 'revive or set_payload' ELSE 'revive or discard' END
+    WHEN TG_TABLE_NAME = 'idempotency_keys' THEN 'enqueue_once, or DELETE to free a key'
     WHEN TG_TABLE_NAME IN ('batches', 'child_jobs') THEN CASE TG_OP WHEN 'DELETE' THEN 'cancel or cancel_batch' ELSE 'add_children' END
     WHEN TG_TABLE_NAME IN ('job_history', 'finished_job_details') THEN 'set_history or purge_history'
     WHEN TG_TABLE_NAME IN ('queue_stats', 'queue_totals', 'tenant_stats') THEN 'pause, resume, cancel or erase_tenant'
@@ -201,6 +203,8 @@ CREATE OR REPLACE TRIGGER _write_dead_job INSTEAD OF INSERT OR UPDATE OR DELETE 
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT ON alkstore.schedules
   FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT ON alkstore.job_history
+  FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
+CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT OR UPDATE ON alkstore.idempotency_keys
   FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();
 CREATE OR REPLACE TRIGGER _refuse_write INSTEAD OF INSERT OR UPDATE OR DELETE ON alkstore.activity
   FOR EACH ROW EXECUTE FUNCTION alkstore._refuse_write();

@@ -50,7 +50,7 @@ again. Its `last_error` becomes its `retry_error`, and it loses its `expires_at`
 rejoins its batch, and a parent waits for its live children again.
 
 Returns true if the job was revived, and false if the queue has no such dead job. It also returns false if another
-transaction is reviving or deleting the job.
+transaction is reviving, changing or deleting the job.
 
 Errors: AK001 invalid_name.
 

@@ -1,7 +1,7 @@
 -- The job tables: _job holds pending and processing jobs, and _dead_job is the dead-letter queue.
 --
--- Changes: enqueue and revive insert a row into _job. claim, heartbeat, retry, release, reschedule and replace_job update it.
---   ack and cancel delete it, and _bury (bury.sql) moves it to _dead_job.
+-- Changes: enqueue and revive insert a row into _job. claim, heartbeat, retry, release, reschedule, replace_job and set_payload
+--   update it. ack and cancel delete it, and _bury (bury.sql) moves it to _dead_job.
 -- Locks: the row in _job is a job's lock. Calls lock it before they wait for the job's row in _keyed_job (keys.sql).
 --   A lease is not a lock: it is only the column claim_expires_at, so no transaction stays open while the job runs.
 --   On Citus, calls first lock the table's shard; see _pin_shard below.

@@ -7,7 +7,7 @@ BEGIN
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_jobs_update_refused INSTEAD OF UPDATE ON alkstore_jobs
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_replace_job or alkstore_revive');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_set_payload, alkstore_replace_job or alkstore_revive');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_jobs_delete_refused INSTEAD OF DELETE ON alkstore_jobs
 BEGIN
@@ -16,7 +16,7 @@ END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_live_job_details_update_refused INSTEAD OF UPDATE ON alkstore_live_job_details
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule or alkstore_replace_job');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule, alkstore_set_payload or alkstore_replace_job');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_live_job_details_delete_refused INSTEAD OF DELETE ON alkstore_live_job_details
 BEGIN
@@ -25,7 +25,7 @@ END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_dead_jobs_update_refused INSTEAD OF UPDATE ON alkstore_dead_jobs
 BEGIN
-  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive');
+  SELECT RAISE(ABORT, 'cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive or alkstore_set_payload');
 END;
 CREATE TRIGGER IF NOT EXISTS __alkstore_dead_jobs_delete_refused INSTEAD OF DELETE ON alkstore_dead_jobs
 BEGIN

@@ -82,6 +82,7 @@ def test_a_router_has_the_same_calls_and_views_as_a_shard(pg_url: str, shards: l
         "active_tenants('q', n => 0)",
         "set_dead_notice(NULL, 'q')",
         "set_dead_notice('q', '')",
+        "set_payload('q', 1, '{')",
         "reschedule('q', 1, delay_s => -1)",
         "replace_job('q', 'u', '{')",
         "replace_job('q', 'u', '1', max_delay_s => 1)",

@@ -125,6 +125,18 @@ def test_idempotency_keys_follow_the_tenant(select, shards):
         select("alkstore_front.gather_tenants('b')")
 
 
+def test_a_moved_key_is_found_and_names_its_shard(select, shards, pg_url):
+    [(job_id,)] = select(f"""job_id FROM enqueue_once({TENANT}, 'k', '{{"task": "t"}}')""")
+    select(f"cancel({TENANT}, {job_id})")
+    select(MOVE)
+    for source in "idempotency_keys", f"get_idempotency_key({TENANT}, 'k')":
+        assert select(f"job_id, task FROM {source}") == [(job_id, "t")]
+    free = "DELETE FROM alkstore.idempotency_keys RETURNING job_id"
+    with pytest.raises(psycopg.errors.FeatureNotSupported, match="run the DELETE on shard 1"):
+        rows(pg_url, free)
+    assert rows(shards[1], free) == [(job_id,)]
+
+
 def test_settings_follow_the_tenant(producer_url: str, select: Select, shards: list[str]) -> None:
     select(CONFIGURE)
     for moved in (True, False):  # the second call is a repeat after a lost reply

@@ -104,6 +104,8 @@ CALLS = [
     ("settle_batch('q', '{11}', '{1}', '{release}')", []),
     ("reschedule('q', 11, 0)", ["q"]),
     ("reschedule('q', 99, 0)", []),
+    ("set_payload('q', 11, '0')", ["q"]),
+    ("set_payload('q', 99, '0')", []),
     ("enqueue('p', '12', unique_key => 'u')", ["p"]),
     ("replace_job('p', 'u', '0')", ["p"]),
     ("replace_job('p', 'v', '0')", []),

@@ -47,6 +47,7 @@ CASES = {
     "debounce, no delay": [add("debounce", unique_key=ONE, delay_s=0)],
     "debounce, many keys": [add("debounce", unique_key=EACH, delay_s=30)] * 2,
     "replace_job": [add(unique_key=ONE), add("replace_job", unique_key=ONE, payload="'2'")],
+    "set_payload": [add(), call("set_payload", queue="'q'", job_id=1, payload="'2'")],
     "reschedule": [add(), call("reschedule", queue="'q'", job_id=1, delay_s=30)],
     "add_children": [add(), add(), ADD_CHILD],
     "cancel": [add(), call("cancel", queue="'q'", job_id="n")],

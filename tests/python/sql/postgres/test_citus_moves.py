@@ -81,6 +81,8 @@ CASES = {
     "discard": ([JOBS, CLAIM, FAIL], "discard('q', 101)"),
     "replace_job": ([UNIQUE], "replace_job('q', 'u', '2')"),
     "debounce": ([UNIQUE], "debounce('q', 'u', '2', 60) IS NULL"),
+    "set_payload": ([JOBS], "set_payload('q', 101, '9')"),
+    "set_payload of a dead job": ([JOBS, CLAIM, FAIL], "set_payload('q', 101, '9')"),
     "reschedule": ([JOBS], "reschedule('q', 101, 60)"),
     "add_children": ([JOBS], CHILDREN),
     "cancel_batch": ([HISTORY, JOBS, CHILDREN, CLAIM], "cancelled FROM cancel_batch('q', 102)"),

@@ -145,9 +145,9 @@ def test_manual_grants_are_reported_only_if_they_are_unusable(
         "_jobs_by_queue_death, _jobs_by_retry, _jobs_by_serial_key, _now, "
         "_postponed_parents, _rights, _summarize_durations, _task_name, activity, "
         "backlog_history, batches, child_jobs, consumers, dead_job_details, dead_jobs, "
-        "doctor, finished_job_details, get_batch, get_child_results, get_history, get_job, "
-        "get_status, job_history, jobs, limit_usage, "
-        "limits, live_job_details, locks, planned_runs, queue_settings, queue_totals, "
+        "doctor, finished_job_details, get_batch, get_child_results, get_history, "
+        "get_idempotency_key, get_job, get_status, idempotency_keys, job_history, jobs, "
+        "limit_usage, limits, live_job_details, locks, planned_runs, queue_settings, queue_totals, "
         "schedule_details, schedule_status, schedules, shared_limits, streams, task_activity, "
         "task_stats, tenant_stats, version, workers"
     )

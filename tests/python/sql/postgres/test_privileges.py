@@ -154,6 +154,8 @@ WORK = """
     SELECT * FROM alkstore.task_activity; SELECT * FROM alkstore.task_stats;
     SELECT * FROM alkstore.backlog_history;
     SELECT * FROM alkstore.workers; SELECT * FROM alkstore.activity; SELECT * FROM alkstore.doctor;
+    SELECT alkstore.set_payload('once', job_id, '2') FROM alkstore.enqueue_once('once', 'k', '{"task": "t"}');
+    SELECT alkstore.get_idempotency_key('once', 'k'); DELETE FROM alkstore.idempotency_keys;
     SELECT alkstore.check_out('w');
     SELECT alkstore.version()
 """  # noqa: E501

@@ -40,6 +40,7 @@ def test_every_call_that_makes_a_job_ready_names_its_queue(payloads):
         (f"retry('{A}', 1, 1, NULL, 0)", [A]),
         (f"claim('{A}', 'w')", []),
         (f"release('{A}', 1, 2, 60)", [A]),
+        (f"set_payload('{A}', 1, '0')", [A]),
         (f"reschedule('{A}', 1, 0)", [A]),
         (f"claim('{A}', 'w')", []),
         (f"fail('{A}', 1, 3)", []),

@@ -46,6 +46,7 @@ QUERIES = {
     "payload_limit": "payload_limit",
     "version": "version",
     "get_history": "job_history WHERE queue = 'q' AND job_id = 8",
+    "get_idempotency_key": "idempotency_keys WHERE queue = 'q' AND idempotency_key = 'k'",
     "is_notice": "notices WHERE job_id = 7",
     "get_batch": "batches WHERE queue = 'q' AND job_id = 17",
     "get_parent": "parents WHERE job_id = 18",

@@ -39,7 +39,7 @@ SELECT is(
       (pg_temp.write(format('INSERT INTO %I DEFAULT VALUES', c.relname)))[1] !~ '^0A000 \w'
       OR NOT EXISTS (SELECT FROM pg_trigger t WHERE t.tgrelid = c.oid AND pg_get_triggerdef(t.oid) ~ 'INSERT OR DELETE OR UPDATE.*_refuse_write') END
     ORDER BY 1),
-  '{backlog_history,consumers,dead_jobs,job_history,limits,locks,queue_settings,schedules}', '[writable-views] all other views refuse every write');
+  '{backlog_history,consumers,dead_jobs,idempotency_keys,job_history,limits,locks,queue_settings,schedules}', '[writable-views] all other views refuse every write');
 
 SELECT alkstore.set_limit('q', rate => 10), alkstore.set_history('q', 60);
 SELECT alkstore.claim('q', 'w');

@@ -36,6 +36,7 @@ FROM unnest(ARRAY[
   $$ revive(queue, job_id) found WHERE found $$,
   $$ discard(queue, job_id) found WHERE found $$,
   $$ reschedule(queue, job_id, priority => 1) found WHERE found $$,
+  $$ set_payload(queue, job_id, '0') found WHERE found $$,
   $$ is_notice(queue, job_id) found WHERE found $$,
   $$ release(queue, job_id, 1, 60) found WHERE found $$,
   $$ add_children(queue, job_id, 'q/tenant=a', '{}') found WHERE found $$,

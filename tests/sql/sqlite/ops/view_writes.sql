@@ -14,15 +14,15 @@ INSERT INTO alkstore_subscribe(stream, consumer) VALUES ('s', 'c');
 INSERT INTO alkstore_jobs DEFAULT VALUES RETURNING 1;
 --! cannot modify alkstore_jobs because it is a view: use alkstore_enqueue
 UPDATE alkstore_jobs SET queue = 1 RETURNING 1;
---! cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_replace_job or alkstore_revive
+--! cannot modify alkstore_jobs because it is a view: use alkstore_reschedule, alkstore_set_payload, alkstore_replace_job or alkstore_revive
 DELETE FROM alkstore_jobs RETURNING 1;
 --! cannot modify alkstore_jobs because it is a view: use alkstore_cancel or alkstore_discard
 UPDATE alkstore_live_job_details SET queue = 1 RETURNING 1;
---! cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule or alkstore_replace_job
+--! cannot modify alkstore_live_job_details because it is a view: use alkstore_reschedule, alkstore_set_payload or alkstore_replace_job
 DELETE FROM alkstore_live_job_details RETURNING 1;
 --! cannot modify alkstore_live_job_details because it is a view: use alkstore_cancel
 UPDATE alkstore_dead_jobs SET queue = 1 RETURNING 1;
---! cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive
+--! cannot modify alkstore_dead_jobs because it is a view: use alkstore_revive or alkstore_set_payload
 DELETE FROM alkstore_dead_jobs RETURNING 1;
 --! cannot modify alkstore_dead_jobs because it is a view: use alkstore_discard
 DELETE FROM alkstore_dead_job_details RETURNING 1;

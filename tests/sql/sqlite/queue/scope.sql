@@ -35,6 +35,7 @@ INSERT INTO alkstore_cancel(outbox, job_id) SELECT queue, job_id FROM others RET
 INSERT INTO alkstore_revive SELECT queue, job_id FROM others RETURNING job_id;
 INSERT INTO alkstore_discard SELECT queue, job_id FROM others RETURNING job_id;
 INSERT INTO alkstore_reschedule(queue, job_id, priority) SELECT queue, job_id, 1 FROM others RETURNING job_id;
+INSERT INTO alkstore_set_payload SELECT queue, job_id, '0' FROM others RETURNING job_id;
 INSERT INTO alkstore_release SELECT queue, job_id, 1, 60 FROM others RETURNING job_id;
 INSERT INTO alkstore_add_children(queue, job_id) SELECT queue, job_id FROM others RETURNING job_id;
 INSERT INTO alkstore_claim_job SELECT queue, job_id, 'w' FROM others;

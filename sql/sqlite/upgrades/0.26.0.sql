@@ -1,0 +1,16 @@
+-- Upgrades from releases before 0.26.0: moves the idempotency keys to __alkstore_idempotency_key_2, which adds task.
+--
+-- Changes: copies __alkstore_idempotency_key to __alkstore_idempotency_key_2, and drops it. The steps are the same as in 0.2.0.sql.
+CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (suffix, queue, key, job_id, prune_at);
+
+INSERT OR IGNORE INTO __alkstore_idempotency_key_2 (suffix, queue, key, job_id, prune_at)  -- a caller may have committed a failed upgrade
+SELECT suffix, queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key;
+
+-- If the copy failed, the recorded error makes core/upgraded.sql roll back the DROP.
+SAVEPOINT alkstore;
+INSERT INTO __alkstore_install_error
+SELECT 'the upgrade could not copy all rows to the new table'
+WHERE EXISTS (
+  SELECT 1 FROM main.__alkstore_idempotency_key o WHERE NOT EXISTS (
+    SELECT 1 FROM main.__alkstore_idempotency_key_2 n WHERE n.suffix = o.suffix AND n.queue = o.queue AND n.key = o.key));
+DROP TABLE main.__alkstore_idempotency_key;
