@@ -193,7 +193,7 @@ def test_a_single_slow_claim_causes_no_pause():
 def test_a_stopped_claim_pauses_unless_jobs_are_left(stopped_by, found, waited_s, is_paused):
     state = Cooldown("q")
     state.record_jobs([{RUN_AT: 0, CLAIMED_AT: waited_s}], stopped_by, away_s=3.5, now=10)
-    state.record_slow_claim(SlowClaim(DEAD_ROWS, 1), 5, found, stopped_by, now=10)
+    state.record_slow_claim(SlowClaim(DEAD_ROWS, 1), 5, found, stopped_by, 10)
     assert (state.until > 10) == is_paused
 
 
