@@ -1,6 +1,6 @@
 -- The finding about failing jobs, and the count of retrying jobs.
 BEGIN;
-SELECT plan(10);
+SELECT plan(14);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -135,6 +135,75 @@ SELECT pg_temp.advance(60);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore._jobs_by_retry $$,
   '0');
 SELECT pg_temp.verdict('[retrying] a delayed job is retrying if it has used an attempt');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 20);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1');
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":10,"retried":1}]');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '0');
+SELECT alkstore.enqueue('q', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 3);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.check_in('w', 'q', 1, done => 30, retried => 4);
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":20,"retried":3}]');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1');
+SELECT alkstore.check_in('w', 'q', 1, done => 1, retried => 0);
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":1,"retried":0}]');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '0');
+SELECT pg_temp.verdict('[doctor-failing] only young jobs are compared with the successes');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 150);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000) WHERE job_id % 30 = 0;
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000) WHERE job_id % 30 = 0;
+SELECT alkstore.check_in('w', 'q', 1, done => 20, retried => 3);
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":20,"retried":3}]');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '0');
+SELECT alkstore.check_in('w', 'q', 1, done => 0, retried => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1');
+SELECT alkstore.check_in('w', 'q', 1, done => 1, retried => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '0');
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":0,"retried":1}]');
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1');
+SELECT pg_temp.verdict('[doctor-failing] scattered jobs cause no finding while few attempts fail');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+UPDATE alkstore._job SET attempts = 6;
+SELECT alkstore.check_in_tasks('q', '[{"task":"send","done":100,"retried":10}]');
+SELECT alkstore.enqueue('q', '{"task":"bill"}', max_attempts => 20) FROM generate_series(1, 5);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1005 jobs are being retried: task bill fails with down');
+SELECT pg_temp.verdict('[doctor-failing] a thousand older jobs do not hide another task that starts to fail');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q/tenant=a', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 5);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q/tenant=a', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q/tenant=a', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '5 jobs are being retried: task send fails with down (tenant a)');
+SELECT alkstore.enqueue('q/tenant=b', '{"task":"send"}', max_attempts => 20) FROM generate_series(1, 1);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 0) FROM alkstore.claim('q/tenant=b', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q/tenant=b', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '6 jobs are being retried: task send fails with down');
+SELECT pg_temp.verdict('[doctor-failing] the tenant is named if no other has failed jobs of the task');
 
 SELECT * FROM finish();
 ROLLBACK;

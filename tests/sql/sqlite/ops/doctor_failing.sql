@@ -166,3 +166,91 @@ SELECT ready, delayed FROM alkstore_queue_stats;
 UPDATE test_clock SET now = now + 60;
 SELECT count(*) FROM __alkstore_jobs_by_retry;
 --> 0
+
+-- [doctor-failing] only young jobs are compared with the successes
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 20)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":10,"retried":1}]');
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 0
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 3)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried) VALUES ('w', 'q', 1, 30, 4);
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":20,"retried":3}]');
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried) VALUES ('w', 'q', 1, 1, 0);
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":1,"retried":0}]');
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 0
+
+-- [doctor-failing] scattered jobs cause no finding while few attempts fail
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 150)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed WHERE job_id % 30 = 0;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed WHERE job_id % 30 = 0;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried) VALUES ('w', 'q', 1, 20, 3);
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":20,"retried":3}]');
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 0
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried) VALUES ('w', 'q', 1, 0, 1);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, done, retried) VALUES ('w', 'q', 1, 1, 0);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 0
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":0,"retried":1}]');
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1
+
+-- [doctor-failing] a thousand older jobs do not hide another task that starts to fail
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1000)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+UPDATE __alkstore_job_2 SET attempts = 6;
+INSERT INTO alkstore_check_in_tasks(queue, tasks) VALUES ('q', '[{"task":"send","done":100,"retried":10}]');
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q', '{"task":"bill"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1005 jobs are being retried: task bill fails with down
+
+-- [doctor-failing] the tenant is named if no other has failed jobs of the task
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 5)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q/tenant=a', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=a', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=a', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 5 jobs are being retried: task send fails with down (tenant a)
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1)
+INSERT INTO alkstore_enqueue(queue, payload, max_attempts) SELECT 'q/tenant=b', '{"task":"send"}', 20 FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=b', job_id, attempt, 'down', 0 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=b', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 6 jobs are being retried: task send fails with down
