@@ -21,8 +21,8 @@ BEGIN
           HINT = CASE
             WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
             ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
-              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at. '
-              'For other calendars, pass run_times to set_schedule.'
+              'Cron expressions are not supported; to run at a fixed time of day in UTC, use ''@every 1d'' with start_at. '
+              'For a local time or another calendar, pass run_times to set_schedule.'
           END;
 END $$;
 

@@ -42,8 +42,9 @@ SELECT is(
     ORDER BY 1),
   '{}', '[lint] every public function, view and type has a comment');
 SELECT matches(
-  obj_description('alkstore'::regnamespace), 'enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired',
-  '[lint] the schema''s comment names the core calls');
+  obj_description('alkstore'::regnamespace),
+  'live_job_details, dead_job_details and queue_totals.*enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired',
+  '[lint] the schema''s comment names the views that include tenants, and the core calls');
 
 -- i < s < v happens to be the order of their letters. A name of PostgreSQL's may stand for several functions: the least
 -- volatile is meant.
