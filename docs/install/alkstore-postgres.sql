@@ -110,31 +110,31 @@ BEGIN
           _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to,
           _move_turn, _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now,
           _open_batch, _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
-          _pick, _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares,
-          _pick_slowly, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants,
-          _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
-          _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
-          _record_lapses, _record_skips, _refuse_name, _refuse_write, _rejoin, _rejoin_batches, _release, _release_lock,
-          _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms,
-          _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_tenants, _send_notices,
-          _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _start_rotation, _stop_row,
-          _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired,
-          _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants,
-          _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches,
-          _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule,
-          ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants, add_children, cancel, cancel_batch,
-          check_in, check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch,
-          debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims,
-          fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status,
-          grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice,
-          last_offset, lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim,
-          outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired,
-          outbox_sweep_expired, pause, pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream,
-          recover_claims, release, release, release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume,
-          resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit,
-          set_notify_default, set_payload, set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit,
-          settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream,
-          unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _past_payload, _pick, _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged,
+          _pick_shares, _pick_slowly, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote,
+          _promote_tenants, _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts,
+          _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches,
+          _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write, _rejoin, _rejoin_batches, _release,
+          _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults,
+          _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule,
+          _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk,
+          _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
+          _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger,
+          _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
+          _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
+          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
+          add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
+          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
+          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
+          get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
+          grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due,
+          notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch,
+          outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit,
+          publish, publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock,
+          replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset,
+          schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress,
+          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired,
+          trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -352,7 +352,7 @@ BEGIN
   -- A comment that the user wrote is kept.
   IF starts_with(obj_description(to_regnamespace('@alkstore@'), 'pg_namespace'), 'alkstore: a durable job queue.') IS NOT FALSE THEN
     COMMENT ON SCHEMA @alkstore@ IS
-'alkstore: a durable job queue. Start with the views jobs, dead_jobs and queue_stats.
+'alkstore: a durable job queue. Start with the views live_job_details, dead_job_details and queue_totals.
 The core calls are enqueue, claim, heartbeat, ack, retry, release, fail, cancel and sweep_expired.
 Each has a comment with an example.';
   END IF;
@@ -7690,8 +7690,8 @@ BEGIN
           HINT = CASE
             WHEN spec ~ '^@every [1-9][0-9]*[smhd]$' THEN 'The interval must be at most 2147483647 seconds.'
             ELSE 'Use ''@every <number><unit>'' with one positive whole number and one unit (s, m, h or d), such as ''@every 90m''. '
-              'Cron expressions are not supported; to run at a fixed time of day, use ''@every 1d'' with start_at. '
-              'For other calendars, pass run_times to set_schedule.'
+              'Cron expressions are not supported; to run at a fixed time of day in UTC, use ''@every 1d'' with start_at. '
+              'For a local time or another calendar, pass run_times to set_schedule.'
           END;
 END $$;
 
@@ -8501,6 +8501,34 @@ Errors: AK001 invalid_name.
 Example:
   SELECT job_id FROM alkstore.trigger_schedule(''digest'');';
 
+-- Returns the payload of a past run, or NULL for the schedule's default. A calendar does not keep the payloads of past runs, but that
+-- of a task can be rebuilt: it is job_payload with the run time and the time zone, which is the last word of the spec.
+CREATE OR REPLACE FUNCTION @alkstore@._past_payload(name text, boundary timestamptz) RETURNS json
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  calendar record;
+  run_time text := to_char(boundary AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24":"MI":"SS"Z"');
+  uses_default boolean;
+BEGIN
+  SELECT split_part(s.spec, ' ', -1) AS zone, s.payload::text AS declaration, d.job_payload::text AS job INTO calendar
+  FROM @alkstore@._schedule s JOIN @alkstore@._schedule_detail d ON d.name = s.name
+  WHERE s.name = _past_payload.name AND s.interval_s = 0;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  IF calendar.declaration ~ '^[{]"(periodic|scheduled_task)":' AND calendar.job LIKE '{"%}' THEN
+    -- The key is appended as text, because jsonb would reorder the task's arguments and refuse some of them.
+    RETURN format('%s,"scheduled_for":%s}', left(calendar.job, -1), to_json(run_time || '[' || calendar.zone || ']'))::json;
+  END IF;
+  SELECT bool_and(r.payload IS NULL) INTO uses_default FROM @alkstore@._planned_run r WHERE r.name = _past_payload.name;
+  IF uses_default IS NOT TRUE THEN
+    RAISE WARNING 'the job gets the default payload of schedule %, because the payloads of past runs are not kept', quote_literal(name)
+      USING HINT = 'If the run had its own payload, cancel the job and pass that payload to trigger_run.';
+  END IF;
+  RETURN NULL;
+END $$;
+
 CREATE OR REPLACE FUNCTION @alkstore@.trigger_run(name text, scheduled_for timestamptz, payload anycompatible DEFAULT NULL)
 RETURNS SETOF @alkstore@.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -8524,6 +8552,7 @@ BEGIN
   IF FOUND THEN
     UPDATE @alkstore@._schedule_state t SET lost_run_at = NULL, lost_at = NULL WHERE t.name = trigger_run.name AND t.lost_run_at = scheduled_for;
   END IF;
+  content := coalesce(content, @alkstore@._past_payload(name, scheduled_for));
   RETURN QUERY SELECT * FROM @alkstore@._trigger(trigger_run.name, scheduled_for, content);
 END $$;
 COMMENT ON FUNCTION @alkstore@.trigger_run(text, timestamptz, anycompatible) IS
@@ -8531,7 +8560,8 @@ COMMENT ON FUNCTION @alkstore@.trigger_run(text, timestamptz, anycompatible) IS
 the schedule''s options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
 
 - `scheduled_for`: the timestamp that becomes the job''s `run_at`. It cannot be in the future.
-- `payload`: the job''s JSON. Default: the schedule''s `job_payload` or `payload`.
+- `payload`: the job''s JSON. Default: the schedule''s `job_payload` or `payload`. A `Cron` or `Daily` task also gets
+  its `scheduled_for`. For any other calendar with `payloads`, pass the run''s payload, because it is not kept.
 
 Returns one `fired_schedule` row, or none if there is no such schedule.
 
@@ -12788,16 +12818,20 @@ GROUP BY r.base;
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.
 --
--- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow.
--- - `tasks` sums them up. Messages often contain IDs, so the usual error is chosen by its first word.
+-- - `sample` has at most 1,000 young and 1,000 older jobs of each base queue, because reading their tasks is slow.
+-- - A job is young up to its fifth failure. Older jobs pile up for hours in a healthy queue, so they must neither crowd a bad deploy
+--   out of the sample, nor be compared with minutes of successes.
+-- - `tasks` sums up the sample. Messages often contain IDs, so the usual error is chosen by its first word.
 -- - `task_reports` has the latest periods of each task that cover ten attempts, so that earlier successes do not hide a bad deploy.
 CREATE OR REPLACE VIEW @alkstore@._doctor_failing AS
 WITH sample AS MATERIALIZED (
   SELECT
     f.base, f.id, f.failures, f.total, coalesce(left(@alkstore@._task_name(j.payload), 200), '') COLLATE "C" AS task,
-    split_part(left(j.retry_error, 100), chr(10), 1) AS error
+    split_part(left(j.retry_error, 100), chr(10), 1) AS error, substr(j.queue, length(f.base || '/tenant=') + 1) AS tenant
   FROM (
-    SELECT f.*, count(*) OVER (PARTITION BY f.base) AS total, row_number() OVER (PARTITION BY f.base ORDER BY f.failures DESC, f.id DESC) AS place
+    SELECT
+      f.*, count(*) OVER (PARTITION BY f.base) AS total,
+      row_number() OVER (PARTITION BY f.base, f.failures <= 5 ORDER BY f.failures DESC, f.id DESC) AS place
     FROM (
       SELECT
         CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
@@ -12809,6 +12843,8 @@ WITH sample AS MATERIALIZED (
 tasks AS MATERIALIZED (
   SELECT
     s.base, s.task, s.total, count(*) AS jobs, sum(least(s.failures, 5)) AS failures, max(s.id) - min(s.id) AS id_span,
+    count(*) FILTER (WHERE s.failures <= 5) AS young,
+    CASE WHEN min(s.tenant) = max(s.tenant) THEN nullif(min(s.tenant), '') END AS only_tenant,
     (array_agg(s.error ORDER BY s.alike DESC, s.same DESC, s.error))[1] AS error
   FROM (
     SELECT
@@ -12833,9 +12869,10 @@ queue_reports AS MATERIALIZED (
 SELECT
   'warning' AS severity, 'failing jobs' AS finding, f.base AS subject, NULL::timestamptz AS since,
   f.total || CASE f.total WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' being retried: ' || string_agg(
-    CASE f.task WHEN '' THEN 'attempts fail' ELSE 'task ' || f.task || ' fails' END || ' with ' || coalesce(f.error, 'no error message'),
+    CASE f.task WHEN '' THEN 'attempts fail' ELSE 'task ' || f.task || ' fails' END || ' with ' || coalesce(f.error, 'no error message')
+      || coalesce(' (tenant ' || f.only_tenant || ')', ''),
     '; ' ORDER BY f.place) AS detail,
-  'SELECT job_id, task, retry_error FROM %1$s.live_job_details WHERE queue = %2$s AND attempts > released ORDER BY attempts DESC LIMIT 100;'
+  'SELECT job_id, tenant, task, retry_error FROM %1$s.live_job_details WHERE queue = %2$s AND attempts > released ORDER BY attempts DESC LIMIT 100;'
   '  -- fix the cause before the jobs run out of attempts' AS remedy
 FROM (
   SELECT t.*, row_number() OVER (PARTITION BY t.base ORDER BY t.jobs DESC, t.task) AS place
@@ -12843,7 +12880,11 @@ FROM (
   WHERE t.failures >= 5 AND (
     1.5 * coalesce(r.failed, q.failed) >= greatest(1, coalesce(r.done, q.done)) OR q.failed >= greatest(5, 9 * q.done)
     OR (t.jobs >= 3 AND t.failures >= greatest(10, 2 * t.jobs) OR t.jobs >= 50 AND t.id_span < 2 * t.jobs)
-      AND (r.done > 10 * t.jobs AND q.done > 10 * t.jobs) IS NOT TRUE)) f
+      -- Reported successes outweigh these jobs if few of them are young, or if they are scattered among healthy jobs.
+      AND (
+        r.done > 0 AND t.young < 3
+        OR r.done > 10 * t.young AND q.done > 10 * t.young
+        OR t.id_span > 20 * t.jobs AND r.done > 5 * r.failed AND q.done > 5 * q.failed) IS NOT TRUE)) f
 WHERE f.place <= 5 GROUP BY f.base, f.total;
 
 -- The finding about silent workers, for ../doctor.sql. It cannot be part of _doctor_claims: Citus has copied that view to its nodes,

@@ -4669,7 +4669,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_check_interval(spec) AS SELECT NULL WHERE 0
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_check_interval_call INSTEAD OF INSERT ON __alkstore_check_interval
 BEGIN
-  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day, use "@every 1d" with start_at. For other calendars, pass run_times to alkstore_set_schedule')
+  SELECT RAISE(ABORT, 'AK004 invalid_spec: spec must be "@every <number><unit>" with one positive whole number and one unit (s, m, h or d), such as "@every 90m". Cron expressions are not supported; to run at a fixed time of day in UTC, use "@every 1d" with start_at. For a local time or another calendar, pass run_times to alkstore_set_schedule')
   WHERE typeof(NEW.spec) <> 'text' OR instr(CAST(NEW.spec AS BLOB), x'00') > 0
     OR NEW.spec NOT GLOB '@every [1-9]*[smhd]'
     OR substr(NEW.spec, 8, length(NEW.spec) - 8) GLOB '*[^0-9]*';
@@ -5242,7 +5242,8 @@ END;
 -- the schedule's options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
 --
 -- - `scheduled_for`: the Unix timestamp that becomes the job's `run_at`. It cannot be in the future.
--- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`.
+-- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`. A `Cron` or `Daily` task also gets
+--   its `scheduled_for`. For any other calendar with `payloads`, pass the run's payload, because it is not kept.
 --
 -- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
 --
@@ -5254,6 +5255,8 @@ END;
 -- Changes: as alkstore_trigger_schedule, and __alkstore_schedule_state if this is the run that alkstore_doctor reports.
 CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
 
+-- A calendar does not keep the payloads of past runs, but that of a task can be rebuilt: it is job_payload with the run time and the
+-- time zone, which is the last word of the spec. rtrim finds that word by removing every character but a space.
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
@@ -5266,7 +5269,14 @@ BEGIN
   UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
   WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
-  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, NEW.payload);
+  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, ifnull(NEW.payload, (
+    SELECT json_set(
+      d.job_payload, '$.scheduled_for',
+      replace(datetime(NEW.scheduled_for, 'unixepoch'), ' ', 'T')
+        || 'Z[' || substr(s.spec, length(rtrim(s.spec, replace(s.spec, ' ', ''))) + 1) || ']')
+    FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d USING (name)
+    WHERE s.name = NEW.name AND s.interval_s = 0 AND d.job_payload GLOB '{"*}'
+      AND (s.payload GLOB '{"periodic":*' OR s.payload GLOB '{"scheduled_task":*'))));
 END;
 
 -- alkstore_lead_schedules: Makes `owner` the leader among the schedulers for `ttl_s` seconds, or renews its leadership.
@@ -7964,9 +7974,11 @@ WHERE position <= 20;
 -- Successful jobs leave no row, and check-ins are optional. The live jobs must therefore be evidence enough, and check-ins add the
 -- share of attempts that fail.
 --
--- - `sample` has the 1,000 jobs of each base queue that have failed most often, because reading their tasks is slow. Its first two
+-- - `sample` has at most 1,000 young and 1,000 older jobs of each base queue, because reading their tasks is slow. Its first two
 --   conditions are redundant, but pass over healthy jobs in fewer steps.
--- - `tasks` sums them up. Messages often contain IDs, so the usual error is chosen by its first word.
+-- - A job is young up to its fifth failure. Older jobs pile up for hours in a healthy queue, so they must neither crowd a bad deploy
+--   out of the sample, nor be compared with minutes of successes.
+-- - `tasks` sums up the sample. Messages often contain IDs, so the usual error is chosen by its first word.
 -- - `task_reports` has the latest periods of each task that cover ten attempts, so that earlier successes do not hide a bad deploy.
 --
 -- ../job_details.sql explains how a task is read.
@@ -7974,13 +7986,16 @@ CREATE VIEW IF NOT EXISTS __alkstore_doctor_failing AS
 WITH sample AS MATERIALIZED (
   SELECT
     base, id, failures, total, substr(retry_error, 1, min(100, instr(retry_error || char(10), char(10)) - 1)) AS error,
+    substr(queue, length(base || '/tenant=') + 1) AS tenant,
     ifnull((
       SELECT substr(task, 1, 200) FROM (
         SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
         FROM (SELECT ifnull(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS body))
       WHERE task NOT GLOB char(42, 65533, 42)), '') AS task
   FROM (
-    SELECT *, count(*) OVER (PARTITION BY base) AS total, row_number() OVER (PARTITION BY base ORDER BY failures DESC, id DESC) AS place
+    SELECT
+      *, count(*) OVER (PARTITION BY base) AS total,
+      row_number() OVER (PARTITION BY base, failures <= 5 ORDER BY failures DESC, id DESC) AS place
     FROM (
       SELECT
         iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
@@ -7990,7 +8005,9 @@ WITH sample AS MATERIALIZED (
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
 ),
 tasks AS (
-  SELECT base, task, total, count(*) AS jobs, sum(min(failures, 5)) AS failures, max(id) - min(id) AS id_span, usual
+  SELECT
+    base, task, total, count(*) AS jobs, sum(min(failures, 5)) AS failures, max(id) - min(id) AS id_span, usual,
+    sum(failures <= 5) AS young, iif(min(tenant) = max(tenant), nullif(tenant, ''), NULL) AS only_tenant
   FROM (
     SELECT *, first_value(error) OVER (PARTITION BY base, task ORDER BY alike DESC, same DESC, error) AS usual
     FROM (
@@ -8012,16 +8029,23 @@ queue_reports(base, done, failed) AS (
 )
 SELECT
   'warning', 'failing jobs', base, NULL,
-  total || iif(total = 1, ' job is', ' jobs are') || ' being retried: '
-    || group_concat(iif(task = '', 'attempts fail', 'task ' || task || ' fails') || ' with ' || ifnull(usual, 'no error message'), '; '),
-  'SELECT job_id, task, retry_error FROM alkstore_live_job_details WHERE queue = %quoted AND attempts > released ORDER BY attempts DESC LIMIT 100;'
+  total || iif(total = 1, ' job is', ' jobs are') || ' being retried: ' || group_concat(
+    iif(task = '', 'attempts fail', 'task ' || task || ' fails') || ' with ' || ifnull(usual, 'no error message')
+      || ifnull(' (tenant ' || only_tenant || ')', ''),
+    '; '),
+  'SELECT job_id, tenant, task, retry_error FROM alkstore_live_job_details WHERE queue = %quoted AND attempts > released ORDER BY attempts DESC LIMIT 100;'
     || '  -- fix the cause before the jobs run out of attempts'
 FROM (
   SELECT *, row_number() OVER (PARTITION BY base ORDER BY jobs DESC, task) AS place
   FROM tasks LEFT JOIN task_reports r USING (base, task) LEFT JOIN queue_reports q USING (base)
   WHERE failures >= 5 AND (
     1.5 * ifnull(r.failed, q.failed) >= max(1, ifnull(r.done, q.done)) OR q.failed >= max(5, 9 * q.done)
-    OR (jobs >= 3 AND failures >= max(10, 2 * jobs) OR jobs >= 50 AND id_span < 2 * jobs) AND ifnull(min(r.done, q.done), 0) <= 10 * jobs))
+    OR (jobs >= 3 AND failures >= max(10, 2 * jobs) OR jobs >= 50 AND id_span < 2 * jobs)
+      -- Reported successes outweigh these jobs if few of them are young, or if they are scattered among healthy jobs.
+      AND (
+        r.done > 0 AND young < 3
+        OR min(r.done, q.done) > 10 * young
+        OR id_span > 20 * jobs AND r.done > 5 * r.failed AND q.done > 5 * q.failed) IS NOT 1))
 WHERE place <= 5 GROUP BY base;
 
 -- alkstore_doctor: Lists the problems found in this installation, with root causes first and then by severity. It has no

@@ -42,6 +42,34 @@ Errors: AK001 invalid_name.
 Example:
   SELECT job_id FROM alkstore.trigger_schedule(''digest'');';
 
+-- Returns the payload of a past run, or NULL for the schedule's default. A calendar does not keep the payloads of past runs, but that
+-- of a task can be rebuilt: it is job_payload with the run time and the time zone, which is the last word of the spec.
+CREATE OR REPLACE FUNCTION alkstore._past_payload(name text, boundary timestamptz) RETURNS json
+LANGUAGE plpgsql STABLE
+AS $$
+DECLARE
+  calendar record;
+  run_time text := to_char(boundary AT TIME ZONE 'UTC', 'YYYY-MM-DD"T"HH24":"MI":"SS"Z"');
+  uses_default boolean;
+BEGIN
+  SELECT split_part(s.spec, ' ', -1) AS zone, s.payload::text AS declaration, d.job_payload::text AS job INTO calendar
+  FROM alkstore._schedule s JOIN alkstore._schedule_detail d ON d.name = s.name
+  WHERE s.name = _past_payload.name AND s.interval_s = 0;
+  IF NOT FOUND THEN
+    RETURN NULL;
+  END IF;
+  IF calendar.declaration ~ '^[{]"(periodic|scheduled_task)":' AND calendar.job LIKE '{"%}' THEN
+    -- The key is appended as text, because jsonb would reorder the task's arguments and refuse some of them.
+    RETURN format('%s,"scheduled_for":%s}', left(calendar.job, -1), to_json(run_time || '[' || calendar.zone || ']'))::json;
+  END IF;
+  SELECT bool_and(r.payload IS NULL) INTO uses_default FROM alkstore._planned_run r WHERE r.name = _past_payload.name;
+  IF uses_default IS NOT TRUE THEN
+    RAISE WARNING 'the job gets the default payload of schedule %, because the payloads of past runs are not kept', quote_literal(name)
+      USING HINT = 'If the run had its own payload, cancel the job and pass that payload to trigger_run.';
+  END IF;
+  RETURN NULL;
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.trigger_run(name text, scheduled_for timestamptz, payload anycompatible DEFAULT NULL)
 RETURNS SETOF alkstore.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -65,6 +93,7 @@ BEGIN
   IF FOUND THEN
     UPDATE alkstore._schedule_state t SET lost_run_at = NULL, lost_at = NULL WHERE t.name = trigger_run.name AND t.lost_run_at = scheduled_for;
   END IF;
+  content := coalesce(content, alkstore._past_payload(name, scheduled_for));
   RETURN QUERY SELECT * FROM alkstore._trigger(trigger_run.name, scheduled_for, content);
 END $$;
 COMMENT ON FUNCTION alkstore.trigger_run(text, timestamptz, anycompatible) IS
@@ -72,7 +101,8 @@ COMMENT ON FUNCTION alkstore.trigger_run(text, timestamptz, anycompatible) IS
 the schedule''s options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
 
 - `scheduled_for`: the timestamp that becomes the job''s `run_at`. It cannot be in the future.
-- `payload`: the job''s JSON. Default: the schedule''s `job_payload` or `payload`.
+- `payload`: the job''s JSON. Default: the schedule''s `job_payload` or `payload`. A `Cron` or `Daily` task also gets
+  its `scheduled_for`. For any other calendar with `payloads`, pass the run''s payload, because it is not kept.
 
 Returns one `fired_schedule` row, or none if there is no such schedule.
 

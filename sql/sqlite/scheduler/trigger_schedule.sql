@@ -23,7 +23,8 @@ END;
 -- the schedule's options, but no `unique_key`, and its expiry counts from now. Each call adds a job.
 --
 -- - `scheduled_for`: the Unix timestamp that becomes the job's `run_at`. It cannot be in the future.
--- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`.
+-- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`. A `Cron` or `Daily` task also gets
+--   its `scheduled_for`. For any other calendar with `payloads`, pass the run's payload, because it is not kept.
 --
 -- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
 --
@@ -35,6 +36,8 @@ END;
 -- Changes: as alkstore_trigger_schedule, and __alkstore_schedule_state if this is the run that alkstore_doctor reports.
 CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
 
+-- A calendar does not keep the payloads of past runs, but that of a task can be rebuilt: it is job_payload with the run time and the
+-- time zone, which is the last word of the spec. rtrim finds that word by removing every character but a space.
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
@@ -47,5 +50,12 @@ BEGIN
   UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
   WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
-  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, NEW.payload);
+  VALUES (NEW.name, CAST(NEW.scheduled_for AS INTEGER), CAST(NEW.scheduled_for AS INTEGER), 1, ifnull(NEW.payload, (
+    SELECT json_set(
+      d.job_payload, '$.scheduled_for',
+      replace(datetime(NEW.scheduled_for, 'unixepoch'), ' ', 'T')
+        || 'Z[' || substr(s.spec, length(rtrim(s.spec, replace(s.spec, ' ', ''))) + 1) || ']')
+    FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d USING (name)
+    WHERE s.name = NEW.name AND s.interval_s = 0 AND d.job_payload GLOB '{"*}'
+      AND (s.payload GLOB '{"periodic":*' OR s.payload GLOB '{"scheduled_task":*'))));
 END;

@@ -1,6 +1,6 @@
 -- Skipped runs, pauses, past runs and a corrected clock
 BEGIN;
-SELECT plan(12);
+SELECT plan(13);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -184,6 +184,31 @@ SELECT alkstore.set_schedule('s' || n, 'c', 'q', '1', '{}') FROM generate_series
 SELECT pg_temp.expect($$SELECT count(*), max(subject), max(detail) FROM alkstore.doctor WHERE finding = 'calendar ending'$$,
   '20|s29|no runs are planned (2 more not listed)');
 SELECT pg_temp.verdict('[doctor] a finding lists at most 20 schedules');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_schedule('declared', '0 0 1 * * Europe/Berlin', 'q', '{"periodic":1}', ARRAY[to_timestamp(1000000010)],
+  job_payload => '{"task":"t"}');
+SELECT alkstore.set_schedule('keyed', 'daily at 03:00 UTC', 'q', '{"scheduled_task":1}', ARRAY[to_timestamp(1000000010)],
+  job_payload => '{"task":"t","args":[1.0e2]}');
+SELECT alkstore.set_schedule('interval', '@every 1h', 'q', '{"periodic":1}', job_payload => '{"task":"t"}');
+SELECT alkstore.set_schedule('plain', 'monthly', 'q', '{}', ARRAY[to_timestamp(1000000010)],
+  job_payload => '{"task":"t"}');
+SELECT alkstore.pause_schedule(name) FROM alkstore.schedules;
+SELECT pg_temp.set_now(to_timestamp(1000000015));
+SELECT alkstore.fire_schedules();
+SET LOCAL client_min_messages = error;
+SELECT alkstore.trigger_run('declared', to_timestamp(1000000010));
+SELECT alkstore.trigger_run('keyed', to_timestamp(1000000010));
+SELECT alkstore.trigger_run('declared', to_timestamp(1000000010), '7');
+SELECT alkstore.trigger_run('interval', to_timestamp(1000000010));
+SELECT alkstore.trigger_run('plain', to_timestamp(1000000010));
+SELECT pg_temp.expect($$ SELECT payload FROM alkstore.jobs ORDER BY job_id $$,
+  '{"task":"t","scheduled_for":"2001-09-09T01:46:50Z[Europe/Berlin]"}',
+  '{"task":"t","args":[1.0e2],"scheduled_for":"2001-09-09T01:46:50Z[UTC]"}',
+  '7',
+  '{"task":"t"}',
+  '{"task":"t"}');
+SELECT pg_temp.verdict('[trigger-run] only the calendar of a task adds scheduled_for, even after its last planned run');
 
 SELECT * FROM finish();
 ROLLBACK;

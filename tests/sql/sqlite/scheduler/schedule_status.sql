@@ -215,3 +215,27 @@ INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
 WITH RECURSIVE t(n) AS (SELECT 10 UNION ALL SELECT n + 1 FROM t WHERE n < 31) SELECT 's' || n, 'c', 'q', '1', '[]' FROM t;
 SELECT count(*), max(subject), max(detail) FROM alkstore_doctor WHERE finding = 'calendar ending';
 --> 20|s29|no runs are planned (2 more not listed)
+
+-- [trigger-run] only the calendar of a task adds scheduled_for, even after its last planned run
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, job_payload)
+VALUES ('declared', '0 0 1 * * Europe/Berlin', 'q', '{"periodic":1}', '[1000000010]', '{"task":"t"}');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, job_payload)
+VALUES ('keyed', 'daily at 03:00 UTC', 'q', '{"scheduled_task":1}', '[1000000010]', '{"task":"t","args":[1.0e2]}');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, job_payload)
+VALUES ('interval', '@every 1h', 'q', '{"periodic":1}', '{"task":"t"}');
+INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, job_payload)
+VALUES ('plain', 'monthly', 'q', '{}', '[1000000010]', '{"task":"t"}');
+INSERT INTO alkstore_pause_schedule(name) SELECT name FROM alkstore_schedules;
+UPDATE test_clock SET now = 1000000015;
+INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
+INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('declared', 1000000010);
+INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('keyed', 1000000010);
+INSERT INTO alkstore_trigger_run(name, scheduled_for, payload) VALUES ('declared', 1000000010, '7');
+INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('interval', 1000000010);
+INSERT INTO alkstore_trigger_run(name, scheduled_for) VALUES ('plain', 1000000010);
+SELECT payload FROM alkstore_jobs ORDER BY job_id;
+--> {"task":"t","scheduled_for":"2001-09-09T01:46:50Z[Europe/Berlin]"}
+--> {"task":"t","args":[1.0e2],"scheduled_for":"2001-09-09T01:46:50Z[UTC]"}
+--> 7
+--> {"task":"t"}
+--> {"task":"t"}
