@@ -50,6 +50,7 @@ class Savepoint:
 
 
 _BATCH = Savepoint("alkstore_batch")
+_LOOKUP = Savepoint("alkstore_lookup")
 
 
 def atomically(
@@ -66,11 +67,38 @@ def atomically(
     return Call("", (), value, script=script)
 
 
-def _in_transaction(script: Callable[[], Script[T]]) -> Script[T]:
+def none_on_error(calls: Calls, read: Call[T], *, has_tx: bool) -> Call[T | None]:
+    """Make a read return None if it fails, and leave the caller's transaction usable.
+
+    If the transaction is lost anyway, as with its connection, that error is raised.
+    """
+
+    def script() -> Script[T | None]:
+        needs_savepoint = has_tx and not calls.SINGLE_WRITER and (yield from _is_in_block())
+        if needs_savepoint:
+            yield _LOOKUP.begin
+        try:
+            result: T | None = yield from read.as_script()
+        except Exception:
+            result = None
+            if needs_savepoint:
+                yield _LOOKUP.rollback
+        if needs_savepoint:
+            yield _LOOKUP.release
+        return result
+
+    return Call("", (), value, script=script)
+
+
+def _is_in_block() -> Script[bool]:
     # A local setting outlives its statement only in a transaction block.
     yield Call("SELECT set_config('alkstore_client.in_transaction', 'on', true)", (), list)
     sql = "SELECT current_setting('alkstore_client.in_transaction', true)"
-    if (yield Call(sql, (), value)) != "on":
+    return bool((yield Call(sql, (), value)) == "on")
+
+
+def _in_transaction(script: Callable[[], Script[T]]) -> Script[T]:
+    if not (yield from _is_in_block()):
         raise InvalidOption(
             "invalid_option: tx is in autocommit mode, and this call needs a transaction: "
             "begin one, or omit tx"

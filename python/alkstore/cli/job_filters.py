@@ -47,7 +47,9 @@ def add_queue_and_filters(command: argparse.ArgumentParser, conditions: Sequence
     command.add_argument("--id", type=int, metavar="ID", help="select the job with this ID")
     for name, (metavar, help_text) in _TEXT_FILTERS.items():
         command.add_argument(f"--{name}", metavar=metavar, help=help_text)
-    command.set_defaults(usage_error=command.error, spans_queues=True, since=None, before=None)
+    command.set_defaults(
+        usage_error=command.error, spans_queues=True, since=None, before=None, idempotency_key=None
+    )
 
 
 def add_period(command: argparse.ArgumentParser, event: str = "died") -> None:
@@ -66,10 +68,12 @@ def given_filters(options: argparse.Namespace) -> set[str]:
         raise UsageError("--all-queues cannot be combined with QUEUE, a job ID or --outbox")
     if options.queue is None and not options.all_queues:
         options.usage_error("the following arguments are required: QUEUE or --all-queues")
-    for name in _TEXT_FILTERS:
+    for name in (*_TEXT_FILTERS, "idempotency_key"):
         # It would match every job, and is usually an unset shell variable.
         if getattr(options, name) == "":
-            raise UsageError(f"--{name} is empty: give it a value, or omit the option")
+            raise UsageError(
+                f"--{name.replace('_', '-')} is empty: give it a value, or omit the option"
+            )
     if options.condition == "waiting" and not options.json:
         # The state of this name is wider, but scripts that cancel jobs rely on the condition.
         print(
@@ -77,7 +81,7 @@ def given_filters(options: argparse.Namespace) -> set[str]:
             "serial key; other jobs that have yet to run are ready or delayed",
             file=sys.stderr,
         )
-    names = ("condition", "id", "since", "before", *_TEXT_FILTERS)
+    names = ("condition", "id", "since", "before", "idempotency_key", *_TEXT_FILTERS)
     return {name for name in names if getattr(options, name) is not None}
 
 
@@ -92,6 +96,7 @@ def job_filter(
             condition=condition,
             task=options.task,
             key=options.key,
+            idempotency_key=options.idempotency_key,
             job_id=options.id,
             payload=options.payload,
             error=error,

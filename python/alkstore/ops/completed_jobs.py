@@ -9,6 +9,7 @@ from heapq import nlargest
 
 from ..calls.reserved import OUTBOX_PREFIX, TENANT_MARK
 from ..errors import InvalidOption
+from .idempotency_keys import find_keys
 from .job_filter import JobFilter, in_period, text_criteria
 from .job_order import Position, Reading, fits
 from .job_search import JobPage, Matches, Pace, decode, invalid_cursor, read_page
@@ -91,7 +92,10 @@ def _step(
     last = None
     if filter.job_id is not None:
         where.append(f"job_id = {filter.job_id:d}")
-    elif not views.is_router:  # a router has no indexes, so one query examines all jobs
+    if filter.idempotency_key is not None:
+        job_ids = ", ".join(str(key["job_id"]) for key in find_keys(views, filter))
+        where.append(f"job_id IN ({job_ids or 'NULL'})")
+    elif filter.job_id is None and not views.is_router:  # on a router, one query examines all jobs
         keys = _newest(views, filter, before, size)
         keys = [key for key in keys if filter.since is None or key[0] >= filter.since]
         if not keys:

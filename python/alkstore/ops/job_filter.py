@@ -37,6 +37,7 @@ class JobFilter:
     # `task` also matches the part of a name after a dot. A cursor's checksum covers the repr.
     short_task: bool = field(default=False, repr=False)
     tenant: str | None = field(default=None, repr=False)  # the exact name
+    idempotency_key: str | None = field(default=None, repr=False)  # see idempotency_keys.py
     # The job died or was completed at or after `since`, and before `before`, in Unix seconds. They
     # are not in a cursor's checksum, because "two hours ago" changes from one page to the next.
     since: int | None = field(default=None, repr=False)
@@ -52,7 +53,7 @@ class JobFilter:
                 f"not {short_repr(self.condition)}"
             )
         integer_or_none("job_id", self.job_id)
-        for name in ("queue", "tenant", "task", "key", "payload", "error"):
+        for name in ("queue", "tenant", "task", "key", "idempotency_key", "payload", "error"):
             _check_text(name, getattr(self, name))
         if self.has_period and self.condition not in (None, "dead"):
             raise InvalidOption(

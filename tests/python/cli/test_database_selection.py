@@ -37,6 +37,7 @@ QUEUE_COMMANDS = [
     ("resume", "q"),
     ("limit", "q", "--rate", "1"),
     ("reschedule", "q", "1", "--now"),
+    ("set-payload", "q", "1", "{}"),
     ("history", "q", "--keep", "1d"),
     ("dead-notice", "q", "--to", "n"),
     ("purge-history", "q", "--older-than", "0", "--yes"),

@@ -11,6 +11,7 @@ from unittest import skipUnless
 from unittest.mock import patch
 
 import psycopg
+from asgiref.sync import async_to_sync
 from django.core.exceptions import ImproperlyConfigured
 from django.db import IntegrityError, ProgrammingError, connection, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
@@ -529,6 +530,14 @@ class HistoryHookAndDebounce(TestCase):
         with patch("alkstore.django.enqueue.producer.send_enqueued") as signal:
             assert send.cancel(first := once.enqueue("a").id)
             assert (once.enqueue("b").id, signal.call_count) == (first, 1)
+
+    def test_the_stored_idempotency_key_of_another_task_is_reported(self):
+        once = send.using(idempotency_key="a").enqueue, send.using(idempotency_key="b").aenqueue
+        for key, enqueue in ("a", once[0]), ("b", async_to_sync(once[1])):
+            store.queue("emails").enqueue({"task": key}, idempotency_key=key)
+            with self.assertLogs("alkstore.tasks") as logs:
+                enqueue("ada")
+            assert "use the same idempotency_key" in logs.output[0]
 
     def test_a_debounced_task_runs_once_with_the_last_arguments(self):
         debounced = send.using(unique_key="ada", debounce_s=30, max_delay_s=300)

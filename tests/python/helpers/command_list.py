@@ -16,7 +16,7 @@ GRANTS = {
         (*(name for (name,) in LOOKS), "stats", "jobs", "dead", "get", "web"), "viewer"
     ),
     **dict.fromkeys(("cancel", "revive", "discard", "pause", "resume", "limit"), "operator"),
-    **dict.fromkeys(("reschedule", "history", "dead-notice"), "operator"),
+    **dict.fromkeys(("reschedule", "set-payload", "history", "dead-notice"), "operator"),
     **dict.fromkeys(("purge-history", "erase-tenant", "end-claims"), "operator"),
     **dict.fromkeys(("sweep", "work", "worker", "trim", "tail"), "worker"),
     **dict.fromkeys(("enqueue", "publish"), "producer"),

@@ -14,7 +14,7 @@ MODULES = {
     "list_jobs": ("jobs", "dead"),
     "get_job": ("get",),
     "wait": ("wait",),
-    "change_jobs": ("enqueue", "cancel", "revive", "discard", "reschedule"),
+    "change_jobs": ("enqueue", "cancel", "revive", "discard", "reschedule", "set-payload"),
     "queues": ("sweep", "pause", "resume", "limit", "history", "dead-notice"),
     "erase": ("purge-history", "erase-tenant"),
     "schedules": (
@@ -30,7 +30,7 @@ GROUPS = {
     "workers": ("worker", "work", "workers", "end-claims"),
     "setup": ("install", "sql", "move"),
     "monitoring": ("doctor", "stats", "tasks", "web", "metrics", "locks"),
-    "jobs": ("enqueue", "jobs", "get", "wait", "reschedule", "cancel"),
+    "jobs": ("enqueue", "jobs", "get", "wait", "reschedule", "set-payload", "cancel"),
     "dead jobs": ("dead", "revive", "discard", "dead-notice"),
     "queues": ("pause", "resume", "limit", "history"),
     "cleanup": ("sweep", "purge-history", "erase-tenant"),
