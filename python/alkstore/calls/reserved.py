@@ -41,6 +41,7 @@ KWARGS_KEY = "kwargs"
 METADATA_KEY = "metadata"
 TRACE_KEY = "trace"  # within the metadata
 TIMEOUT_KEY = "timeout_s"
+EXPLICIT_ATTEMPTS_KEY = "explicit_attempts"
 SCHEDULED_FOR_KEY = "scheduled_for"
 FROM_HOOK_KEY = "from_hook"
 BACKEND_KEY = "backend"

@@ -24,7 +24,7 @@ from ..calls.arguments import (
     whole_seconds,
     whole_seconds_or_none,
 )
-from ..calls.reserved import NOTICE_TENANT, SHARED_LIMIT_PREFIX
+from ..calls.reserved import EXPLICIT_ATTEMPTS_KEY, NOTICE_TENANT, SHARED_LIMIT_PREFIX
 from ..errors import InvalidName, InvalidOption
 from ..results import Limit
 
@@ -38,6 +38,8 @@ QUEUE_ARGUMENTS = (
 
 DEBOUNCE_OPTIONS = ("debounce_s", "max_delay_s")
 IDEMPOTENCY_OPTIONS = ("idempotency_key", "idempotency_ttl_s")
+
+DEFAULT_MAX_ATTEMPTS = 3  # as in SQL
 
 # These repeat the ranges in SQL, which are not checked until a job is enqueued.
 _MAXIMUM = 2**31 - 1
@@ -65,6 +67,12 @@ def job_options(options: Mapping[str, Any]) -> dict[str, int]:
         for name, minimum in _MINIMUMS.items()
         if options.get(name) is not None
     }
+
+
+def explicit_attempts(changes: Mapping[str, Any]) -> dict[str, bool]:
+    """Return the payload keys that tell `using(max_attempts=3)` from a forgotten option."""
+    looks_forgotten = changes.get("max_attempts") == DEFAULT_MAX_ATTEMPTS
+    return {EXPLICIT_ATTEMPTS_KEY: True} if looks_forgotten else {}
 
 
 def exception_classes(retry_on: Any) -> tuple[type[BaseException], ...] | None:

@@ -65,7 +65,9 @@ def save_app(page: str, target: str) -> None:
 
 
 @pytest.mark.usefixtures("checkout")
-def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
+def test_the_readme_example_runs_a_task(
+    engine: str, empty_pg_url: str, capfd: pytest.CaptureFixture[str]
+) -> None:
     expected = ["welcome, account 8"]
     save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
     setup, commands = blocks(README, "sh")
@@ -77,6 +79,7 @@ def test_the_readme_example_runs_a_task(engine: str, empty_pg_url: str) -> None:
         run("psql -At", task)
         expected.insert(0, "welcome, account 7")
     assert run_with_log(commands).splitlines() == expected
+    assert "lacks the options" not in capfd.readouterr().err
 
 
 def test_the_installed_extras_exist(page: str) -> None:

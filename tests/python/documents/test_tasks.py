@@ -28,10 +28,14 @@ def test_the_examples_enqueue_jobs_that_a_worker_runs(page):
     assert page.app.store.queue("emails").dead_jobs() == []
 
 
-def test_sql_enqueues_a_task(page, engine, target):
-    [block] = blocks(PAGE, "sql")
-    run_sql("grant_producer", target, for_engine(engine, block))
+def test_sql_enqueues_tasks_with_their_options(page, engine, target):
+    for block in blocks(PAGE, "sql"):
+        run_sql("grant_producer", target, for_engine(engine, block))
     assert enqueued(page.notify) == [{"url": "https://example.com"}]
+    assert enqueued(page.welcome).count({"account_id": 8}) == 2  # one is from the bulk enqueue
+    for queue in ("default", "emails"):
+        jobs = page.app.store.queue(queue).claim_batch("a test", 200)
+        assert {job.max_attempts for job in jobs} == {20}
 
 
 def test_the_middleware_passes_the_request_id(page):
