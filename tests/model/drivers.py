@@ -420,7 +420,7 @@ class Sqlite(Driver, streams.Sqlite):
         jobs = ("job_2", "dead_job", "payload", "schedule_2", "paused_queue", "queue_limit", "key")
         others = ("schedule_detail", "planned_run", "receipt", "queue_setting", "attempt")
         batches = ("child", "batch", "ended_batch")
-        tenants = ("inherited_limit", "sweep_mark", "deletion_scan", "idempotency_key")
+        tenants = ("inherited_limit", "sweep_mark", "deletion_scan", "idempotency_key_2")
         for table in (*jobs, *others, *batches, *tenants, "status", "event", "consumer"):
             self.run(f"DELETE FROM __alkstore_{table}")
 
