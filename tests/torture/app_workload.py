@@ -211,7 +211,9 @@ class Client(Actor):
         def correct(queue: Any, id: int) -> bool:
             sql = f"SELECT CAST(payload AS text) FROM {JOBS_VIEW[self.engine]} WHERE job_id = {id}"
             rows = self.query(sql)
-            return bool(rows and queue.set_payload(id, RawJson(rows[0][0] + " "), tx=self.tx))
+            if not rows or f"/tenant={ERASED}" in rows[0][0]:  # An erasure rewrites such payloads.
+                return False
+            return bool(queue.set_payload(id, RawJson(rows[0][0] + " "), tx=self.tx))
 
         state = self.rng.choice(("pending", "pending", "processing", "dead"))
         self.on_some_job("set_payload", f"state = '{state}'", correct)

@@ -210,10 +210,10 @@ def check_debouncing(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
 
 
 def check_corrections(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
-    """Only an accepted set_payload changes a payload, and never during a valid claim."""
+    """Only an accepted set_payload appends its space, and never during a valid claim."""
     for job in history.jobs.values():
         for old, new in pairwise(job.changes):
-            if old.payload == new.payload or "debounce_s" in job.options:
+            if old.payload == new.payload or not str(new.payload).endswith(" "):
                 continue
             stats["payloads corrected"] += 1
             if max(accepted(job.named("set_payload"))) == 0:

@@ -24,6 +24,8 @@ def test_every_view_refuses_the_writes_that_are_not_calls(sqlite_path):
         assert len(views) > 90
         for view, column, is_call in views:
             writes = [f"DELETE FROM {view}", f"UPDATE {view} SET {column} = 1"]
+            if view == "alkstore_idempotency_keys":  # a DELETE frees keys
+                writes[0] = f"INSERT INTO {view} DEFAULT VALUES"
             for write in writes if is_call else [*writes, f"INSERT INTO {view} DEFAULT VALUES"]:
                 with pytest.raises(sqlite3.Error, match=f"cannot modify {view} because"):
                     db.execute(write)
