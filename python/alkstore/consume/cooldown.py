@@ -83,7 +83,7 @@ class Cooldown:
     def _explain(self, slow: SlowClaim) -> None:
         log.warning(
             "queue %r: claiming less often, because a claim reads %d dead rows; jobs may start up "
-            "to %g s later. A dump or a long transaction keeps those rows; see `alkstore doctor`",
+            "to %g s later. A dump or a long transaction keeps those rows; run alkstore doctor",
             self._queue,
             slow.dead_rows,
             _MAX_PAUSE_S,
