@@ -68,18 +68,23 @@ def save_app(page: str, target: str) -> None:
 def test_the_readme_example_runs_a_task(
     engine: str, empty_pg_url: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
-    expected = ["welcome, account 8"]
     save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
-    setup, commands = blocks(README, "sh")
+    _make, setup, commands = blocks(README, "sh")
+    loop, task = blocks(README, "sql")
     if engine == "postgres":
         [install] = re.findall("^alkstore install .*", setup, re.MULTILINE)
         run(install.replace(URL, shlex.quote(empty_pg_url)))
-        loop, task = blocks(README, "sql")
         assert lines(run("psql -At -F ' | '", loop)) == re.findall("-- (.*)", loop)
-        run("psql -At", task)
-        expected.insert(0, "welcome, account 7")
-    assert run_with_log(commands).splitlines() == expected
-    assert "lacks the options" not in capfd.readouterr().err
+    assert run_with_log(commands) == "welcome, account 8\n"
+
+    sqlite, postgres = task.split("-- PostgreSQL\n")
+    if engine == "sqlite":
+        run("sqlite3 app.db", sqlite)
+    else:
+        run("psql", postgres)
+    output = run("alkstore worker shop:app --burst 2>&1")
+    assert "welcome, account 7" in output
+    assert "lacks the options" not in output
 
 
 def test_the_installed_extras_exist(page: str) -> None:
