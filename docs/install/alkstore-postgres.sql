@@ -14254,8 +14254,8 @@ BEGIN
     -- 2. Claim one job. If claim_next fails, try the queue and each of its tenants separately.
     <<claim>>
     DECLARE
-      ready CONSTANT pg_catalog.regclass := 'alkstore._job_ready'::pg_catalog.regclass;
-      due CONSTANT pg_catalog.regclass := 'alkstore._job_due'::pg_catalog.regclass;
+      ready CONSTANT pg_catalog.regclass := '@alkstore@._job_ready'::pg_catalog.regclass;
+      due CONSTANT pg_catalog.regclass := '@alkstore@._job_due'::pg_catalog.regclass;
       dead_rows_before bigint;
       name pg_catalog.text;
     BEGIN

@@ -76,3 +76,11 @@ def test_run_jobs_reports_a_cooldown_only_beside_an_old_snapshot(pg_url, dump):
             worker.add_notice_handler(lambda notice: warnings.append(notice.message_primary))
             worker.execute("CALL alkstore.run_jobs('q', 'handle', for_s => 2)")
     assert ["claiming less often" in each for each in warnings] == ([True] if dump else [])
+
+
+def test_run_jobs_works_in_another_schema(empty_pg_url):
+    alkstore.install(empty_pg_url, schema="other")
+    with psycopg.connect(empty_pg_url, autocommit=True) as connection:
+        connection.execute("SELECT other.enqueue('q', '{}')")
+        connection.execute("CALL other.run_jobs('q', 'json_object_field', until_idle => true)")
+        assert connection.execute("TABLE other.jobs").fetchall() == []
