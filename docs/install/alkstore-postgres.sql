@@ -5008,7 +5008,7 @@ COMMENT ON FUNCTION @alkstore@.claim(text, text, bigint) IS
 'Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
 for the job''s visibility timeout. If the lease expires, any worker can claim the job again as the next attempt.
 
-- `queue`: the queue name.
+- `queue`: the queue name. The jobs of its tenants are left out; `claim_next` includes them.
 - `worker_id`: a name for the worker, shown in `jobs`.
 - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
 
@@ -5233,6 +5233,8 @@ COMMENT ON FUNCTION @alkstore@.claim_with_capacity(text, text, bigint, bigint, b
 'Claims jobs like `claim`, for a worker that prefetches jobs or runs several at once. The batch ends before a job that
 the worker could not start in time. The call never waits for another claim on a limited queue.
 
+This call is specialized. Most workers use `claim_next`, which also serves tenants.
+
 - `queue`, `worker_id`, `n`: the same as in `claim`.
 - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
@@ -5271,6 +5273,8 @@ END $$;
 COMMENT ON FUNCTION @alkstore@.claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
 'Claims jobs like `claim_with_capacity`, but jobs with a `serial_key` may exceed the capacity. The call still returns
 at most one job for each key. If the worker crashes, all those keys are blocked until the leases expire.
+
+This call is specialized. Most workers use `claim_next`, which has the option `prefetch_keys`.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
 - `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
@@ -5442,6 +5446,8 @@ END $$;
 COMMENT ON FUNCTION @alkstore@.ack_batch(text, bigint[], bigint[]) IS
 'Acknowledges several jobs of one queue and returns the number that were acked. Claims that are no longer valid are
 ignored, and a repeated ID counts once.
+
+This call is specialized. Most workers use `ack` or `settle_batch`.
 
 - `queue`: the queue name.
 - `job_ids`: the job IDs.
@@ -7380,6 +7386,8 @@ END $$;
 COMMENT ON FUNCTION @alkstore@.claim_job(text, bigint, text) IS
 'Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order. The lease is the
 same as that of `claim`, and the queue''s pause and limits apply.
+
+This call is specialized. Most workers use `claim` or `claim_next`.
 
 Returns one `claimed_job` row, or no row if the job is missing, is not ready, waits for other jobs
 or has no attempts left. A job that another transaction has locked is skipped.
@@ -9893,6 +9901,8 @@ COMMENT ON FUNCTION @alkstore@.ack_with_results(text, bigint[], bigint[], text[]
 'Stores the results of several claims of one queue, and acks them. It has the effect of `set_result` and `ack` for each
 claim, but is faster. Like `settle_batch`, it never waits for a job that another transaction has locked.
 
+This call is specialized. Most workers use `set_result`, and then `ack` or `settle_batch`.
+
 - `queue`: the queue name. The queue must have history; see `set_history`.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
 - `results`, `errors`: the `result` (as JSON text) and the `error` of `set_result`.
@@ -10019,6 +10029,8 @@ BEGIN
 END $$;
 COMMENT ON FUNCTION @alkstore@.ack_jobs(text[], bigint[], bigint[], text[]) IS
 'Acks claims of any queues in one call, which is faster than a call for each tenant.
+
+This call is specialized. Most workers use `ack` or `settle_batch`.
 
 - `queues`, `job_ids`, `attempts`: one element for each claim.
 - `results`: optional JSON texts. A claim whose element is not NULL is acked as by `ack_with_results`.

@@ -1252,7 +1252,7 @@ BEGIN
 END;
 
 -- alkstore_set_progress: Stores the progress of a claimed job. Later attempts can read it, so it also serves as a
--- checkpoint. The call does not extend the lease. It is deleted with the job, unless the queue has history.
+-- checkpoint. It is deleted with the job, unless the queue has history. The call does not extend the lease.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 -- - `progress`: JSON text of at most 8192 bytes. NULL clears the progress.
@@ -1871,7 +1871,7 @@ END;
 -- lease that lasts for the job's visibility timeout. If the lease expires, any worker can claim the job again as the
 -- next attempt.
 --
--- - `queue`: the queue name.
+-- - `queue`: the queue name. The jobs of its tenants are left out; `alkstore_claim_next` includes them.
 -- - `worker_id`: a name for the worker, shown in `alkstore_jobs`.
 -- - `n`: the maximum number of jobs. Default: 1. With 0 or less, no job is claimed.
 -- - `outbox`: the name of an outbox, given instead of `queue`.
@@ -2259,6 +2259,8 @@ END;
 -- alkstore_claim_with_capacity: Claims jobs like `alkstore_claim`, for a worker that prefetches jobs or runs several at
 -- once. The batch ends before a job that the worker could not start in time.
 --
+-- This call is specialized. Most workers use `alkstore_claim_next`, which also serves tenants.
+--
 -- - `queue`, `worker_id`, `n`, `outbox`: the same as in `alkstore_claim`.
 -- - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
 --   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
@@ -2484,6 +2486,8 @@ END;
 -- exceed the capacity. The call still returns at most one job for each key. If the worker crashes, all those keys are
 -- blocked until the leases expire.
 --
+-- This call is specialized. Most workers use `alkstore_claim_next`, which has the option `prefetch_keys`.
+--
 -- - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`, `outbox`: the same as in `alkstore_claim_with_capacity`.
 -- - `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
 --   claimed only among the first `capacity` jobs. Default: `n`.
@@ -2543,6 +2547,8 @@ BEGIN
 END;
 
 -- alkstore_ack_batch: Acknowledges claimed jobs like `alkstore_ack`, but does not require the attempt number.
+--
+-- This call is specialized. Most workers use `alkstore_ack` or `alkstore_settle_batch`.
 --
 -- - `queue`, `job_id`: the values that the claim returned.
 -- - `attempt`: if NULL (the default), the attempt is not checked, so a worker that has lost its lease could ack another
@@ -3918,6 +3924,8 @@ WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.valu
 
 -- alkstore_claim_job: Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order.
 -- The lease is the same as that of `alkstore_claim`, and the queue's pause and limits apply.
+--
+-- This call is specialized. Most workers use `alkstore_claim` or `alkstore_claim_next`.
 --
 -- Read the job as after `alkstore_claim`. The result is empty if the job is missing, is not ready, waits for other jobs
 -- or has no attempts left.
@@ -6246,6 +6254,8 @@ WHERE prune_at IS NOT NULL;
 
 -- alkstore_ack_with_results: Stores the results of claimed jobs and acks them, with one row for each claim. It has the
 -- effect of `alkstore_set_result` and `alkstore_ack`. The queue must have history.
+--
+-- This call is specialized. Most workers use `alkstore_set_result`, and then `alkstore_ack` or `alkstore_settle_batch`.
 --
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 -- - `result`, `error`: the same as in `alkstore_set_result`.

@@ -70,6 +70,8 @@ COMMENT ON FUNCTION alkstore.claim_job(text, bigint, text) IS
 'Claims the job `job_id` of `queue` for `worker_id`, regardless of its place in the claim order. The lease is the
 same as that of `claim`, and the queue''s pause and limits apply.
 
+This call is specialized. Most workers use `claim` or `claim_next`.
+
 Returns one `claimed_job` row, or no row if the job is missing, is not ready, waits for other jobs
 or has no attempts left. A job that another transaction has locked is skipped.
 

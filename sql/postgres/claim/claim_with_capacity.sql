@@ -26,6 +26,8 @@ COMMENT ON FUNCTION alkstore.claim_with_capacity(text, text, bigint, bigint, boo
 'Claims jobs like `claim`, for a worker that prefetches jobs or runs several at once. The batch ends before a job that
 the worker could not start in time. The call never waits for another claim on a limited queue.
 
+This call is specialized. Most workers use `claim_next`, which also serves tenants.
+
 - `queue`, `worker_id`, `n`: the same as in `claim`.
 - `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.

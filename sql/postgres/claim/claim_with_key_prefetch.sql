@@ -21,6 +21,8 @@ COMMENT ON FUNCTION alkstore.claim_with_key_prefetch(text, text, bigint, bigint,
 'Claims jobs like `claim_with_capacity`, but jobs with a `serial_key` may exceed the capacity. The call still returns
 at most one job for each key. If the worker crashes, all those keys are blocked until the leases expire.
 
+This call is specialized. Most workers use `claim_next`, which has the option `prefetch_keys`.
+
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
 - `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
   claimed only among the first `capacity` jobs. Default: `n`.

@@ -96,6 +96,8 @@ COMMENT ON FUNCTION alkstore.ack_with_results(text, bigint[], bigint[], text[], 
 'Stores the results of several claims of one queue, and acks them. It has the effect of `set_result` and `ack` for each
 claim, but is faster. Like `settle_batch`, it never waits for a job that another transaction has locked.
 
+This call is specialized. Most workers use `set_result`, and then `ack` or `settle_batch`.
+
 - `queue`: the queue name. The queue must have history; see `set_history`.
 - `job_ids`, `attempts`: the claims. All arrays have one element for each claim, in the same order.
 - `results`, `errors`: the `result` (as JSON text) and the `error` of `set_result`.

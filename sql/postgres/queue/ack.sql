@@ -158,6 +158,8 @@ COMMENT ON FUNCTION alkstore.ack_batch(text, bigint[], bigint[]) IS
 'Acknowledges several jobs of one queue and returns the number that were acked. Claims that are no longer valid are
 ignored, and a repeated ID counts once.
 
+This call is specialized. Most workers use `ack` or `settle_batch`.
+
 - `queue`: the queue name.
 - `job_ids`: the job IDs.
 - `attempts`: the attempt number for each ID, in the same order. If the array or an element is NULL (the default), the

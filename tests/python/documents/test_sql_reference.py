@@ -97,6 +97,14 @@ def test_the_opening_loop_acknowledges_a_job(engine: str, installation: Installa
     assert connection.execute(claim).fetchall() == ([] if engine == "postgres" else [("[]",)])
 
 
+def test_the_opening_says_when_to_use_each_claim_and_ack() -> None:
+    page = (DOCS / "reference/sql.md").read_text(encoding="utf-8")
+    advice = page.partition("## Which calls to use")[2].partition("\n## ")[0]
+    calls = re.findall(r"^alkstore\.((?:claim|ack|settle)\w*)\(", page, re.M)
+    assert "claim_next" in calls
+    assert [name for name in calls if f"(#{name})" not in advice] == []
+
+
 def test_every_example_runs(installation: Installation) -> None:
     connection, entries = installation
     [publish] = [entry for entry in entries if entry.name.endswith("publish")]
