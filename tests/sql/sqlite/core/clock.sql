@@ -22,7 +22,7 @@ SELECT created_at, run_at, expires_at, claimed_at, claim_expires_at, died_at FRO
 SELECT name FROM sqlite_schema
 WHERE name NOT IN ('__alkstore_clock', 'alkstore_doctor')  -- which judges it
   AND name <> '__alkstore_doctor_clients'  -- names unixepoch() in a remedy
-  AND name <> '__alkstore_doctor_schedules'  -- formats a stored time
+  AND name NOT IN ('__alkstore_doctor_schedules', '__alkstore_trigger_run_call')  -- format a given time
   AND (sql LIKE '%unixepoch%' OR sql LIKE '%strftime%' OR sql LIKE '%julianday%' OR sql LIKE '%datetime%' OR sql LIKE '%timediff%'
     OR sql LIKE '%current\_date%' ESCAPE '\' OR sql LIKE '%current\_time%' ESCAPE '\' OR sql LIKE '%''now''%');
 --> (no rows)
