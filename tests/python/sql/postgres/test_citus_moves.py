@@ -181,7 +181,7 @@ def contents(connection):
     """The job tables, without random backoffs and the IDs of new jobs."""
     queries = (
         "queue, payload::text, created_at, attempts, ready, claim_expires_at, slot FROM _job",
-        "id, last_error FROM _dead_job",
+        "id, payload::text, last_error FROM _dead_job",
         "unique_key, serial_key, turn FROM _keyed_job",
         "job_id, attempt, outcome FROM _attempt",
         "* FROM _child",
