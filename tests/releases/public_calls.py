@@ -1,6 +1,6 @@
 """Smoke test that makes every public call of the Python package once and checks the result.
 
-    python tests/releases/public_calls.py URL
+    python tests/releases/public_calls.py URL [VERSION OF AN OLDER SCHEMA]
 
 test_releases.py runs this script against the current schema, with the current package and with each
 earlier release. Calls are skipped for releases that predate them.
@@ -10,6 +10,7 @@ from __future__ import annotations
 
 import asyncio
 import sys
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta
 
 import alkstore
@@ -279,6 +280,15 @@ def schedule_controls(store: alkstore.Store) -> None:
     assert store.unschedule("paused")
 
 
+def corrections(store: alkstore.Store, schema: str) -> None:
+    """set_payload is documented to need schema 0.26.0."""
+    queue = store.queue("corrected")
+    with suppress(alkstore.VersionMismatch):
+        assert queue.set_payload(queue.enqueue("wrong"), "right")
+    expected = "right" if [int(part) for part in schema.split(".")] >= [0, 26] else "wrong"
+    assert [job.payload for job in queue.claim_batch("worker", 2) if job.ack()] == [expected]
+
+
 async def async_calls(url: str) -> None:
     async with alkstore.open_async(url) as store:
         queue = store.queue("awaited")
@@ -320,5 +330,7 @@ if __name__ == "__main__":
             debouncing(store)
         if version >= [0, 20]:
             listings(store)
+        if version >= [0, 26]:
+            corrections(store, sys.argv[2] if sys.argv[2:] else alkstore.__version__)
     asyncio.run(async_calls(sys.argv[1]))
     print(alkstore.__version__)

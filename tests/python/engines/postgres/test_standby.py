@@ -73,7 +73,7 @@ def fill(store: Store, pair: Pair) -> None:
     store.acquire_lock("l", "me", 60)
     store.queue("limited").set_limit(rate=1)
     store.queue("limited").set_shared_limit(rate=1)
-    store.queue("shared").tenant("acme").enqueue(1)
+    store.queue("shared").tenant("acme").enqueue(1, idempotency_key="event")
     recorded = store.queue("recorded")
     recorded.set_history(60)
     recorded.enqueue(1)

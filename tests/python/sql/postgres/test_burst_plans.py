@@ -178,6 +178,8 @@ def test_the_sql_for_incidents_is_linear(saved: Session, state: str) -> None:
         SELECT alkstore.claim('emails/tenant=acme', 'worker-1', 1000);
         SELECT alkstore.schedule('nightly', '@every 1s', 'q', '0');
         SELECT alkstore.pause_schedule('nightly');
+        UPDATE alkstore._job SET payload = '{}' WHERE id = 7;  -- the page corrects this job
+        UPDATE alkstore._dead_job SET payload = '{}' WHERE id = 7;
         INSERT INTO alkstore._task_activity
         SELECT queue, task, 3600, date_trunc('hour', started_at) - interval '2 days',
           done, retried, failed, took_ms, waited_ms, took, waited
@@ -186,7 +188,8 @@ def test_the_sql_for_incidents_is_linear(saved: Session, state: str) -> None:
     if state == "full":
         each_table(saved, "ANALYZE alkstore.{0}")
     [(jobs,)] = saved.run("SELECT count(*) FROM alkstore.jobs")
-    *statements, _ = "".join(blocks(INCIDENTS.read_text(), "sql")).split(";")
+    examples = [each.partition("-- SQLite")[0] for each in blocks(INCIDENTS.read_text(), "sql")]
+    *statements, _ = "".join(examples).split(";")
     assert statements
     with Session(saved.url) as session:
         session.advance(60)  # the workers are now silent
