@@ -12,7 +12,7 @@
 CREATE VIEW IF NOT EXISTS alkstore_idempotency_keys AS
 SELECT
   substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS queue,
-  CAST(substr(nullif(suffix, ''), 9) AS TEXT) AS tenant,
+  tenant,
   queue AS full_queue,
   key AS idempotency_key,
   job_id,

@@ -1,10 +1,11 @@
--- Upgrades from releases before 0.26.0: moves the idempotency keys to __alkstore_idempotency_key_2, which adds task.
+-- Upgrades from releases before 0.26.0: moves the idempotency keys to __alkstore_idempotency_key_2, which adds task and tenant.
 --
 -- Changes: copies __alkstore_idempotency_key to __alkstore_idempotency_key_2, and drops it. The steps are the same as in 0.2.0.sql.
 CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (suffix, queue, key, job_id, prune_at);
 
-INSERT OR IGNORE INTO __alkstore_idempotency_key_2 (suffix, queue, key, job_id, prune_at)  -- a caller may have committed a failed upgrade
-SELECT suffix, queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key;
+-- OR IGNORE, because a caller may have committed a failed upgrade.
+INSERT OR IGNORE INTO __alkstore_idempotency_key_2 (suffix, tenant, queue, key, job_id, prune_at)
+SELECT suffix, substr(nullif(suffix, ''), length('/tenant=') + 1), queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key;
 
 -- If the copy failed, the recorded error makes core/upgraded.sql roll back the DROP.
 SAVEPOINT alkstore;

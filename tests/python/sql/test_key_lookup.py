@@ -97,10 +97,14 @@ def test_keys_of_a_file_of_0_25_0_are_upgraded_and_moved(sqlite_path, pg_url):
 
         connection.executescript(releases.installer("0.25.0", "sqlite"))
         old = sqlite_calls.enqueue_once("q", '{"task": "t"}', idempotency_key="old")(execute)
+        sqlite_calls.enqueue_once("q/tenant=a", "1", idempotency_key="old")(execute)
         assert sqlite_calls.key_task("q", "old")(execute) is None
         with pytest.raises(alkstore.VersionMismatch):
             set_payload(sqlite_calls, "q", old, 1)(execute)
     alkstore.install(sqlite_path)
+    with closing(sqlite3.connect(sqlite_path)) as connection:
+        tenants = "SELECT tenant FROM alkstore_idempotency_keys ORDER BY job_id"
+        assert connection.execute(tenants).fetchall() == [(None,), ("a",)]
     with alkstore.open(sqlite_path) as store:
         store.queue("q").enqueue({"task": "t"}, idempotency_key="new")
     move(str(sqlite_path), pg_url, "alkstore")
