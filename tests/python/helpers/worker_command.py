@@ -64,7 +64,10 @@ class WorkerProcess:
     ) -> None:
         self._files = [directory / "stdout.txt", directory / "stderr.txt"]
         environment = os.environ | {"ALKSTORE_URL": target}
-        with self._files[0].open("w") as stdout, self._files[1].open("w") as stderr:
+        for file in self._files:
+            file.write_text("")
+        # Without O_APPEND, `cat` uses copy_file_range, which can overwrite a simultaneous write.
+        with self._files[0].open("a") as stdout, self._files[1].open("a") as stderr:
             self.process = subprocess.Popen(
                 # Unlike `python -m`, the console script does not search the current directory.
                 [*prefix, Path(sys.executable).with_name("alkstore"), "worker", *arguments],
