@@ -117,8 +117,8 @@ BEGIN
           _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write, _rejoin, _rejoin_batches, _release,
           _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults,
           _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule,
-          _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk,
-          _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
+          _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan,
+          _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
           _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger,
           _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
           _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
@@ -2475,7 +2475,7 @@ END $$;
 --
 -- The names of a queue's tenants sort from `<queue>/tenant=` to below `<queue>/tenant>`. The recursive queries are skip scans of
 -- that range: they seek from one name to the next, so their cost depends on the number of tenants and not on their backlogs. Under an
--- old snapshot, active_tenants uses a bitmap scan instead (_is_mostly_dead).
+-- old snapshot, active_tenants and claim_next use bitmap scans instead (_is_mostly_dead).
 --
 -- Changes: _prune_inherited_limits deletes rows of _queue_limit, and active_tenants may change `ready` in _job.
 -- Locks: _prune_inherited_limits takes the advisory locks of the prefix and of up to 500 tenants until commit, without waiting.
@@ -4198,6 +4198,11 @@ AS $$
 DECLARE
   last @alkstore@._job%ROWTYPE;  -- all NULL when nothing was picked
 BEGIN
+  -- Most queues have no expired job, and the search below would read all their dead entries a second time.
+  PERFORM FROM @alkstore@._job j WHERE j.queue = _put_aside.queue AND j.expires_at < moment ORDER BY j.expires_at LIMIT 1;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
   SELECT * INTO last FROM @alkstore@._job j WHERE j.id = last_picked;
   UPDATE @alkstore@._job j SET ready = NULL
   WHERE j.id = ANY (ARRAY(
@@ -10090,6 +10095,18 @@ CREATE OR REPLACE FUNCTION @alkstore@._lane_key(queue text, lane int) RETURNS bi
 LANGUAGE sql STABLE
 AS $$ SELECT hashtextextended(queue, '@alkstore@._turn'::regclass::oid::bigint + (lane::bigint << 32)) $$;
 
+-- Finds the first `size` tenants that have a due job in the due index. A bitmap scan reads each table page at most once, whereas a skip
+-- scan reads one for each dead row that an old snapshot retains.
+CREATE OR REPLACE FUNCTION @alkstore@._scan_due_tenants(base text, size int, moment timestamptz) RETURNS text[]
+LANGUAGE plpgsql STABLE SET enable_bitmapscan = on SET enable_indexscan = off
+AS $$
+BEGIN
+  RETURN ARRAY(
+    SELECT DISTINCT j.queue FROM @alkstore@._job j
+    WHERE NOT j.ready AND j.queue >= base || '/tenant=' AND j.queue < base || '/tenant>' AND j.due_at <= moment
+    ORDER BY j.queue LIMIT size);
+END $$;
+
 -- Promotes the due jobs of the next `size` tenants in the due index. It stops early after 50 tenants with such jobs, or after a large
 -- backlog. `rest` is the name after which to continue, or NULL at the end.
 CREATE OR REPLACE FUNCTION @alkstore@._promote_tenants(
@@ -10102,15 +10119,24 @@ DECLARE
   name text;
   pages bigint := 0::bigint;
 BEGIN
-  WITH RECURSIVE due (queue, due_at) AS (
-    (SELECT j.queue, j.due_at FROM @alkstore@._job j
-     WHERE NOT j.ready AND j.queue >= coalesce(after || chr(1), base || '/tenant=') AND j.queue < bound ORDER BY j.queue, j.due_at LIMIT 1)
-    UNION ALL
-    SELECT f.queue, f.due_at FROM due d, LATERAL (
-      SELECT j.queue, j.due_at FROM @alkstore@._job j WHERE NOT j.ready AND j.queue > d.queue AND j.queue < bound
-      ORDER BY j.queue, j.due_at LIMIT 1) f)
-  SELECT coalesce(array_agg(d.queue) FILTER (WHERE d.due_at <= moment), '{}'), CASE WHEN count(*) = size THEN max(d.queue) END, count(*)
-  INTO names, rest, seen FROM (TABLE due LIMIT size) d;
+  -- A bitmap scan cannot stop early. That would be too costly for each later page, and for the short scan of every empty claim.
+  IF after IS NULL AND size > @alkstore@._short_scan() AND @alkstore@._is_mostly_dead() THEN
+    names := @alkstore@._scan_due_tenants(base, size, moment);
+    rest := names[size];
+    seen := cardinality(names)::bigint;
+  ELSE
+    WITH RECURSIVE due (queue, due_at) AS (
+      (SELECT j.queue, j.due_at FROM @alkstore@._job j
+       WHERE NOT j.ready AND j.queue >= coalesce(after || chr(1), base || '/tenant=') AND j.queue < bound
+       ORDER BY j.queue, j.due_at LIMIT 1)
+      UNION ALL
+      SELECT f.queue, f.due_at FROM due d, LATERAL (
+        SELECT j.queue, j.due_at FROM @alkstore@._job j WHERE NOT j.ready AND j.queue > d.queue AND j.queue < bound
+        ORDER BY j.queue, j.due_at LIMIT 1) f)
+    SELECT
+      coalesce(array_agg(d.queue) FILTER (WHERE d.due_at <= moment), '{}'), CASE WHEN count(*) = size THEN max(d.queue) END, count(*)
+    INTO names, rest, seen FROM (TABLE due LIMIT size) d;
+  END IF;
   promoted := 0;
   FOREACH name IN ARRAY array_remove(names, base || '/tenant=__alkstore_notices') LOOP
     CONTINUE WHEN EXISTS (SELECT FROM @alkstore@._paused_queue p WHERE p.queue = name);

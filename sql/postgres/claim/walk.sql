@@ -86,6 +86,11 @@ AS $$
 DECLARE
   last alkstore._job%ROWTYPE;  -- all NULL when nothing was picked
 BEGIN
+  -- Most queues have no expired job, and the search below would read all their dead entries a second time.
+  PERFORM FROM alkstore._job j WHERE j.queue = _put_aside.queue AND j.expires_at < moment ORDER BY j.expires_at LIMIT 1;
+  IF NOT FOUND THEN
+    RETURN;
+  END IF;
   SELECT * INTO last FROM alkstore._job j WHERE j.id = last_picked;
   UPDATE alkstore._job j SET ready = NULL
   WHERE j.id = ANY (ARRAY(

@@ -74,6 +74,14 @@ def test_a_round_reports_only_the_claim_that_read_dead_rows(store, pg_url, tenan
     assert slow.server_s > 0
 
 
+def test_a_tenants_turn_reads_its_dead_rows_once(store, pg_url):
+    queue = store.queue("q").tenant("a")
+    with old_snapshot(pg_url, queue):
+        queue.enqueue(1)
+        result = store._engine.run_round(Round({}, {"q": (1, 1)}, "w", with_tenants=["q"]))
+    assert result.slow_claims["q"].dead_rows == DEAD_ROWS
+
+
 def test_an_outbox_is_measured_too(store, pg_url):
     outbox = store.outbox("o")
     with psycopg.connect(pg_url) as uncommitted:

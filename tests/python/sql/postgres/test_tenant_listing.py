@@ -1,4 +1,4 @@
-"""[active-tenants] The cost of a listing after many finished jobs."""
+"""[active-tenants] [claim-next-bounds] The cost of finding tenants after many finished jobs."""
 
 from __future__ import annotations
 
@@ -42,3 +42,16 @@ def test_an_old_snapshot_costs_a_listing_less_than_a_page_for_ten_jobs(session: 
         enqueue_in_turn(session, JOBS // 4)
         costs.append(listing_cost(session, TENANTS))
     assert max(costs) < JOBS / 10
+
+
+def test_an_old_snapshot_costs_claim_next_less_than_a_page_for_five_jobs(session: Session) -> None:
+    if session.connection.info.server_version < 150000:
+        pytest.skip("PostgreSQL 14 always uses the skip scan")
+    with psycopg.connect(session.url) as report:
+        report.execute("SET TRANSACTION ISOLATION LEVEL REPEATABLE READ; SELECT 1")
+        enqueue_in_turn(session, JOBS)
+        session.run("UPDATE alkstore._job SET ready = false")  # as claims in turns would
+        session.run("DELETE FROM alkstore._job")
+        enqueue_in_turn(session, 100)
+        session.run("SELECT pg_stat_force_next_flush()")
+        assert session.pages("SELECT * FROM alkstore.claim_next('q', 'w')") < JOBS / 5
