@@ -18,6 +18,7 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from datetime import UTC, datetime, timedelta
 from pathlib import Path
+from statistics import median
 
 import alkstore
 from alkstore.taskcore.schedules.periodic import maintain
@@ -28,6 +29,7 @@ from bench.harness.databases import Database, process_cpu_s, temporary_databases
 from tests.python.helpers.workers import execute
 
 NAME = "schedules"
+IDLE_ROUNDS = 3  # which share --idle-s
 SETTLE_S = 5  # a starting worker compares every schedule with the clock
 SIZE = {
     "PostgreSQL": "SELECT pg_database_size(current_database())",
@@ -102,6 +104,12 @@ def move_clock(database: Database, hours: int) -> None:
             connection.execute(statement.format(hours))
 
 
+def idle_share(process: Path, database: Database, idle_s: float) -> float:
+    before = process_cpu_s(process) + database.cpu_s()
+    time.sleep(idle_s)
+    return (process_cpu_s(process) + database.cpu_s() - before) / idle_s
+
+
 def measure(database: Database, count: int, idle_s: float) -> dict[str, float]:
     url, results = database.url(NAME), {}
     cron = Cron(f"{datetime.now(UTC) + timedelta(hours=1):%M %H} * * *")
@@ -120,10 +128,8 @@ def measure(database: Database, count: int, idle_s: float) -> dict[str, float]:
     with worker(url, jobs=1) as process:
         results["Worker start to first job (s)"] = time.monotonic() - started_at
         time.sleep(min(SETTLE_S, idle_s))
-        before = process_cpu_s(process) + database.cpu_s()
-        time.sleep(idle_s)
-        used_s = process_cpu_s(process) + database.cpu_s() - before
-        results["Idle worker and database (% of a core)"] = 100 * used_s / idle_s
+        shares = [idle_share(process, database, idle_s / IDLE_ROUNDS) for _ in range(IDLE_ROUNDS)]
+        results["Idle worker and database (% of a core)"] = 100 * median(shares)
 
     with database.connect(NAME) as connection:
         for statement in MAKE_DUE:

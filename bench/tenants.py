@@ -15,7 +15,7 @@ from contextlib import contextmanager
 from itertools import accumulate
 from math import inf
 from multiprocessing.queues import SimpleQueue
-from statistics import mean
+from statistics import mean, median
 from threading import Timer
 from typing import Any, NamedTuple
 
@@ -23,6 +23,7 @@ import alkstore
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
 
+IDLE_ROUNDS = 3
 TENANTS = 10_000
 HANDLERS, JOB_S = 50, 0.05
 CONCURRENCY, RATE = 3, 10
@@ -233,6 +234,16 @@ def peaks(runs: list[Run]) -> tuple[int, int]:
     return at_once, max(Counter((run.tenant, run.claimed_at) for run in runs).values())
 
 
+def idle_share(database: Database, backlogs: dict[str, int]) -> float:
+    idle = Trial(database, backlogs, limited=True, delay_s=3600)
+    server_cpu_s = 0.0
+    with idle.running():
+        server_cpu_s -= database.cpu_s()
+        time.sleep(MEASURED_S - 0.5)
+        server_cpu_s += database.cpu_s()
+    return idle.cpu_s / MEASURED_S + server_cpu_s / (MEASURED_S - 0.5)
+
+
 def measure(database: Database, tenants: int) -> dict[str, str]:
     prepare(database, tenants)
     backlogs = backlogs_of(tenants // 20, 100)
@@ -250,13 +261,7 @@ def measure(database: Database, tenants: int) -> dict[str, str]:
     at_once, per_second = peaks(Trial(database, few, limited=True).run(workers=3).runs)
     figures["A tenant's most jobs at once, with three workers"] = str(at_once)
     figures["A tenant's most claims in a second, with three workers"] = str(per_second)
-    idle = Trial(database, backlogs, limited=True, delay_s=3600)
-    server_cpu_s = 0.0
-    with idle.running():
-        server_cpu_s -= database.cpu_s()
-        time.sleep(MEASURED_S - 0.5)
-        server_cpu_s += database.cpu_s()
-    cpu = idle.cpu_s / MEASURED_S + server_cpu_s / (MEASURED_S - 0.5)
+    cpu = median(idle_share(database, backlogs) for _ in range(IDLE_ROUNDS))
     figures["Share of a core for an idle worker and the database"] = f"{cpu:.1%}"
     figures.update(measure_two_queues(database, tenants // 5))
     figures.update(measure_shared_limit(database))

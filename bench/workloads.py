@@ -14,6 +14,7 @@ import os
 import subprocess
 import sys
 from concurrent.futures import ThreadPoolExecutor
+from statistics import median
 from typing import NamedTuple
 
 from bench.harness import options, report
@@ -104,12 +105,14 @@ def throughput(databases: list[Database], workloads: list[str], rounds: int, sca
     return report.table(["Throughput, to plain jobs", *(each.title for each in databases)], rows)
 
 
-def idle(databases: list[Database], scale: float) -> str:
+def idle(databases: list[Database], rounds: int, scale: float) -> str:
     """Measure all idle workers at once: each reports its own CPU time."""
 
     def measure(case: Case) -> float:
         case.prepare(scale)
-        return float(case.run("work", case.name, scale, seconds=IDLE_S * scale))
+        return median(
+            float(case.run("work", case.name, scale, seconds=IDLE_S * scale)) for _ in range(rounds)
+        )
 
     cases = [Case(each, CHECKOUT, "idle") for each in databases]
     with ThreadPoolExecutor(len(cases)) as pool:
@@ -145,4 +148,4 @@ def main() -> None:
         if set(workloads) != {"idle"}:
             add(throughput(databases, workloads, rounds, scale))
         if "idle" in workloads:
-            add(idle(databases, scale))
+            add(idle(databases, rounds, scale))
