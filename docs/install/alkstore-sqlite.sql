@@ -274,6 +274,7 @@ DROP VIEW IF EXISTS main.__alkstore_doctor_live_jobs;
 DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;
 DROP VIEW IF EXISTS main.__alkstore_end_batch;
 DROP VIEW IF EXISTS main.__alkstore_end_child;
+DROP VIEW IF EXISTS main.__alkstore_end_short_pass;
 DROP VIEW IF EXISTS main.__alkstore_end_status;
 DROP VIEW IF EXISTS main.__alkstore_erase_after;
 DROP VIEW IF EXISTS main.__alkstore_erase_batch;
@@ -4429,6 +4430,7 @@ BEGIN
   FROM __alkstore_gathered;
 
   -- 2. A queue whose first job does not fit keeps its turn. A job that runs alone ends the call.
+  INSERT INTO __alkstore_end_short_pass(queue, uses_recent) SELECT NEW.queue, NEW.uses_recent WHERE NOT NEW.ends_turn;
   SELECT RAISE(IGNORE) FROM __alkstore_claim_stop
   WHERE reason IN ('capacity', 'alone') AND NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
   INSERT INTO __alkstore_set_claim_stop SELECT 'alone' FROM alkstore_claimed_brief WHERE NEW.idle AND alone;
@@ -4442,6 +4444,25 @@ BEGIN
   INSERT INTO __alkstore_remember_turn(queue, name, ends_turn, uses_recent)
   VALUES (NEW.queue, NEW.name, NEW.ends_turn, NEW.uses_recent);
   INSERT INTO __alkstore_move_turn(queue, name) VALUES (NEW.queue, NEW.moves_to);
+  INSERT INTO __alkstore_end_short_pass(queue, uses_recent) SELECT NEW.queue, NEW.uses_recent WHERE NOT NEW.ends_turn;
+END;
+
+-- If a job has ended the call, ends the turns of all queues from which this pass has gathered jobs. Those with the
+-- smaller shares would otherwise come first again, ahead of the queues that got nothing.
+CREATE VIEW IF NOT EXISTS __alkstore_end_short_pass(queue, uses_recent) AS SELECT NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_end_short_pass_call INSTEAD OF INSERT ON __alkstore_end_short_pass
+WHEN EXISTS (SELECT 1 FROM __alkstore_claim_stop WHERE reason IN ('capacity', 'alone'))
+BEGIN
+  INSERT INTO __alkstore_remember_turn(queue, name, ends_turn, uses_recent)
+  SELECT NEW.queue, queue, true, NEW.uses_recent FROM __alkstore_gathered CROSS JOIN __alkstore_job_2 ON id = job_id
+  WHERE position > (SELECT max(position) FROM __alkstore_gathered WHERE job_id IS NULL)
+  ORDER BY position;
+  -- A move to the same name would count as a whole lap.
+  INSERT INTO __alkstore_move_turn(queue, name)
+  SELECT NEW.queue, queue FROM __alkstore_job_2
+  WHERE id = (SELECT job_id FROM __alkstore_gathered ORDER BY position DESC LIMIT 1)
+    AND NOT NEW.uses_recent AND queue IS NOT (SELECT served FROM __alkstore_turn WHERE queue = NEW.queue);
 END;
 
 
@@ -7430,16 +7451,16 @@ FROM json_each(
   "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined",
   "__alkstore_doctor_failing", "__alkstore_doctor_history", "__alkstore_doctor_job_groups",
   "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child",
-  "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch", "__alkstore_erase_job",
-  "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window", "__alkstore_find_turns",
-  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
-  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
-  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
-  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
-  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
-  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms",
-  "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move",
-  "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
+  "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
+  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
+  "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
+  "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
+  "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues",
+  "__alkstore_history_records", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
+  "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
+  "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch",
+  "__alkstore_merge_histograms", "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing",
+  "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
   "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
   "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
   "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
@@ -7502,26 +7523,27 @@ FROM json_each(
   "__alkstore_dead_jobs_update_refused", "__alkstore_debounce_call", "__alkstore_delete_batch_call",
   "__alkstore_delete_key_call", "__alkstore_delete_receipt_call", "__alkstore_delete_record_call",
   "__alkstore_delete_sample_call", "__alkstore_discard_call", "__alkstore_discard_check", "__alkstore_end_batch_call",
-  "__alkstore_end_child_call", "__alkstore_end_claims_call", "__alkstore_end_status_call", "__alkstore_enqueue_call",
-  "__alkstore_enqueue_check", "__alkstore_enqueue_once_call", "__alkstore_erase_after_call",
-  "__alkstore_erase_batch_call", "__alkstore_erase_job_call", "__alkstore_erase_setting_call",
-  "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call", "__alkstore_erase_window_call",
-  "__alkstore_extend_calendar_call", "__alkstore_fail_call", "__alkstore_find_claims_call",
-  "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
-  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
-  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
-  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete",
-  "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
-  "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
-  "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
-  "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
-  "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
-  "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
-  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
-  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
-  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
-  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
-  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_end_child_call", "__alkstore_end_claims_call", "__alkstore_end_short_pass_call",
+  "__alkstore_end_status_call", "__alkstore_enqueue_call", "__alkstore_enqueue_check", "__alkstore_enqueue_once_call",
+  "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
+  "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
+  "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
+  "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
+  "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
+  "__alkstore_forget_batch_call", "__alkstore_forget_child_call", "__alkstore_forget_event_call",
+  "__alkstore_forget_status_call", "__alkstore_free_task_name_call", "__alkstore_heartbeat_call",
+  "__alkstore_idempotency_keys_delete", "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused",
+  "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused",
+  "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
+  "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
+  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
+  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
+  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
+  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
+  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call", "__alkstore_notify_call",
+  "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named",
+  "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call",
+  "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
   "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call", "__alkstore_prune_locks_call",
   "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call",
   "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
