@@ -118,14 +118,17 @@ class Comparison:
         return not any(self._entrants(exercise, number) for exercise in self._exercises)
 
     def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
-        if number < ROUNDS_OF_ALL:
-            return [each for each in self._contestants if each.takes_part(exercise, number)]
-        peers = {
-            peer
+        measured = [
+            (metric, results.get(metric, {}))
             for results in self._results.values()
             for metric in self._metrics[exercise] - STEADY
-            for peer in rivals.undecided(metric, results.get(metric, {}))
-        }
+        ]
+        if number < ROUNDS_OF_ALL:
+            # The best rivals so far continue even if they are slow, because the ratios use them.
+            peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
+            peers |= {each.peer for each in self._contestants if each.takes_part(exercise, number)}
+        else:
+            peers = {peer for each in measured for peer in rivals.undecided(*each)}
         return [each for each in self._contestants if each.peer in peers]
 
     def publish(self, *, to_page: bool) -> str:

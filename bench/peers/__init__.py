@@ -20,7 +20,7 @@ class Peer(NamedTuple):
     table: str | None = None
     claimed: str | None = None  # what follows FROM in a query for the claimed jobs
     workloads: tuple[str, ...] = ("queues", "retries", "waiting")  # supported besides "plain"
-    slow: bool = False  # runs most exercises in the first round only
+    slow: bool = False  # repeats most exercises only where it is one of the best rivals
     large_backlog: bool = False
     max_jobs: int | None = None  # a smaller backlog, for peers that enqueue it one job at a time
     django: bool = False  # a backend for Django's tasks, which is compared only with the other one
