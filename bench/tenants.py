@@ -1,6 +1,6 @@
 """Fairness, limits and cost with 10,000 tenants.
 
-    python -m bench tenants    # about three minutes
+    python -m bench tenants    # about ten minutes
 
 A run on both engines with the default number of tenants rewrites the table in bench/README.md.
 """
@@ -15,15 +15,15 @@ from contextlib import contextmanager
 from itertools import accumulate
 from math import inf
 from multiprocessing.queues import SimpleQueue
-from statistics import mean, median
+from statistics import mean
 from threading import Timer
 from typing import Any, NamedTuple
 
 import alkstore
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
+from bench.harness.rounds import Figures, interleave
 
-IDLE_ROUNDS = 3
 TENANTS = 10_000
 HANDLERS, JOB_S = 50, 0.05
 CONCURRENCY, RATE = 3, 10
@@ -181,36 +181,37 @@ def unit_costs_s(database: Database, tenants: int, repeats: int) -> tuple[float,
         return job_s, cpu_s_of(database, sweep) / tenants / repeats
 
 
-def measure_growth(database: Database, tenants: int) -> Iterator[tuple[str, str]]:
+def measure_growth(database: Database, tenants: int) -> Iterator[tuple[str, float]]:
     fewer = tenants // 10
     baselines, costs = unit_costs_s(database, fewer, 3), unit_costs_s(database, tenants, 1)
     for unit, baseline_s, cost_s in zip(("job", "swept row"), baselines, costs, strict=True):
         title = f"CPU time per {unit} with {tenants:,} tenants"
-        yield title, f"{report.short(cost_s * 1e6)} µs"
-        yield f"{title}, as a ratio to {fewer:,}", f"{cost_s / baseline_s:.2f}"
+        yield f"{title}, µs", cost_s * 1e6
+        yield f"{title}, as a ratio to {fewer:,}", cost_s / baseline_s
 
 
-def measure_two_queues(database: Database, tenants: int) -> Iterator[tuple[str, str]]:
+def measure_two_queues(database: Database, tenants: int) -> Iterator[tuple[str, float]]:
     trial = Trial(database, backlogs_of(tenants, 1 + 10_000 // tenants), limited=False)
     trial.queues.append("other")
     with alkstore.open(trial.url) as store:
         store.queue("other").enqueue_batch(range(10_000))
     runs = [run for run in trial.run().runs if run.started >= trial.start]
     share = sum(run.tenant is None for run in runs) / len(runs)
-    yield f"Share of a queue without tenants, beside one with {tenants:,}", f"{share:.1%}"
+    yield f"Share of a queue without tenants, beside one with {tenants:,}, %", 100 * share
 
 
-def measure_shared_limit(database: Database) -> Iterator[tuple[str, str]]:
+def measure_shared_limit(database: Database) -> Iterator[tuple[str, float]]:
     backlogs = backlogs_of(19, 500) | {"large": 10_000}
     trial = Trial(database, backlogs, limited=False)
     with alkstore.open(trial.url) as store:
         store.queue("q").set_shared_limit(concurrency=SHARED_CONCURRENCY, rate=SHARED_RATE)
     runs = trial.run(workers=3).runs
     at_once, per_second = peaks([run._replace(tenant=None) for run in runs])
-    yield "Shared limit: most jobs at once", str(at_once)
-    yield "Shared limit: most claims in a second", str(per_second)
+    yield "Shared limit: most jobs at once", at_once
+    yield "Shared limit: most claims in a second", per_second
     jobs = [sum(run.tenant == tenant for run in runs) for tenant in backlogs]
-    yield "Shared limit: fewest and most jobs of a tenant", f"{min(jobs)} to {max(jobs)}"
+    yield "Shared limit: fewest jobs of a tenant", min(jobs)
+    yield "Shared limit: most jobs of a tenant", max(jobs)
 
 
 def longest_wait_s(trial: Trial) -> float:
@@ -244,25 +245,23 @@ def idle_share(database: Database, backlogs: dict[str, int]) -> float:
     return idle.cpu_s / MEASURED_S + server_cpu_s / (MEASURED_S - 0.5)
 
 
-def measure(database: Database, tenants: int) -> dict[str, str]:
-    prepare(database, tenants)
+def measure(database: Database, tenants: int) -> dict[str, float]:
     backlogs = backlogs_of(tenants // 20, 100)
     crowded = backlogs | {"large": 10 * tenants}
     unlimited, limited = (False, "without limits"), (True, "with limits")
     figures = {}
     for is_limited, title in (unlimited, limited):
         trial = Trial(database, crowded, limited=is_limited)
-        figures[f"Longest wait of a new tenant, {title}"] = f"{longest_wait_s(trial):.1f} s"
-        figures[f"Handlers busy, {title}"] = f"{trial.busy():.0%}"
+        figures[f"Longest wait of a new tenant, {title}, s"] = longest_wait_s(trial)
+        figures[f"Handlers busy, {title}, %"] = 100 * trial.busy()
     runs = Trial(database, {"a": 10_000, "b": 10_000}, limited=False).run().runs
     share = sum(run.tenant == "a" for run in runs) / len(runs)
-    figures["Share of one of two equal backlogs"] = f"{share:.1%}"
+    figures["Share of one of two equal backlogs, %"] = 100 * share
     few = backlogs_of(40, 100)  # so that the limits are what holds them
     at_once, per_second = peaks(Trial(database, few, limited=True).run(workers=3).runs)
-    figures["A tenant's most jobs at once, with three workers"] = str(at_once)
-    figures["A tenant's most claims in a second, with three workers"] = str(per_second)
-    cpu = median(idle_share(database, backlogs) for _ in range(IDLE_ROUNDS))
-    figures["Share of a core for an idle worker and the database"] = f"{cpu:.1%}"
+    figures["A tenant's most jobs at once, with three workers"] = at_once
+    figures["A tenant's most claims in a second, with three workers"] = per_second
+    figures["An idle worker and the database, % of a core"] = 100 * idle_share(database, backlogs)
     figures.update(measure_two_queues(database, tenants // 5))
     figures.update(measure_shared_limit(database))
     figures.update(measure_growth(database, tenants))
@@ -270,14 +269,21 @@ def measure(database: Database, tenants: int) -> dict[str, str]:
 
 
 def main() -> None:
-    parser = options.parser(__doc__, engine=True)
+    parser = options.parser(__doc__, rounds=3, engine=True)
     parser.add_argument("--tenants", type=int, default=TENANTS, help=f"({TENANTS})")
     args = parser.parse_args()
     if args.tenants < 100:
         parser.error(f"--tenants {args.tenants} must be at least 100")
     with temporary_databases(args.engine) as databases:
-        columns = {database.title: measure(database, args.tenants) for database in databases}
-    titles = next(iter(columns.values()))
-    rows = [[title, *(figures[title] for figures in columns.values())] for title in titles]
-    print(text := f"{report.conditions()}.\n\n{report.table(['', *columns], rows)}")
+        for database in databases:
+            prepare(database, args.tenants)
+        results = interleave(databases, lambda each: measure(each, args.tenants), args.rounds)
+        header = ["", *(database.title for database in databases)]
+    columns = list(results.values())
+    rows = [
+        [title, *(Figures([figures[title] for figures in rounds]) for rounds in columns)]
+        for title in columns[0][0]
+    ]
+    caption = f"{report.conditions()}. Medians and ranges of {args.rounds} rounds."
+    print(text := f"{caption}\n\n{report.table(header, rows)}")
     report.publish("tenants", text, to_page=not args.engine and args.tenants == TENANTS)
