@@ -4,15 +4,16 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Sequence
-from contextlib import ExitStack
+from collections.abc import Iterator, Sequence
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack, contextmanager
 from statistics import median, quantiles
+from threading import Event
 from typing import NamedTuple
 
-from bench.comparison.contestant import WORKER_TIMEOUT_S, wait_for
-from bench.comparison.metrics import LATENCY, P95_LATENCY, SERVER_CPU, WORKER_CPU, Metric
-from bench.comparison.program import PeerError, Program, request_all
-from bench.harness.databases import Database, Postgres
+from bench.comparison.deployment import Deployment, Site
+from bench.comparison.metrics import LATENCY, P95_LATENCY, Metric
+from bench.comparison.program import request_all
 from bench.peers import Peer
 
 
@@ -21,69 +22,60 @@ class Load(NamedTuple):
     workers: int
     warm_up_s: float
     seconds: float
-
-    def times(self, start: float, seconds: float) -> list[float]:
-        """Put one job at a random time in each interval, so that no polling is in step with it."""
-        jobs = round(self.rate * seconds)
-        return [start + (number + random.random()) / self.rate for number in range(jobs)]
+    commits: int = 0  # per second, by an application that shares the SQLite file
 
 
-class Site(NamedTuple):
-    """A peer's installed queue. No other peer uses its server."""
-
-    peer: Peer
-    database: Database
-    name: str
+def times(rate: int, start: float, seconds: float) -> list[float]:
+    """Pick a random time in each interval, so that no polling is in step with them."""
+    return [start + (number + random.random()) / rate for number in range(round(rate * seconds))]
 
 
-class Deployment:
-    """The producer and the workers of one site."""
+@contextmanager
+def application(site: Site, commit_times: list[float]) -> Iterator[None]:
+    """Commit a row to an unrelated table of the SQLite file at each time, in a thread."""
+    aborted = Event()
 
-    def __init__(self, site: Site, load: Load, stack: ExitStack) -> None:
-        self._site = site
-        self.producer, *self._workers = (
-            stack.enter_context(Program(site.peer, site.database.url(site.name), "defaults"))
-            for _ in range(1 + load.workers)
-        )
+    def write() -> None:
+        with site.database.connect(site.name) as connection:
+            connection.execute("PRAGMA synchronous = NORMAL")
+            connection.execute("CREATE TABLE visits (at REAL)")
+            for at in commit_times:
+                if aborted.wait(at - time.monotonic()):
+                    return
+                connection.execute("INSERT INTO visits VALUES (?)", [at])
 
-    def start(self) -> None:
-        self.producer.request("connect")
-        self.producer.request("enqueue_at", [0], [])
-        request_all(self._workers, "work")
-        wait_for(self._workers, 1, WORKER_TIMEOUT_S)
+    with ThreadPoolExecutor() as pool:
+        writer = pool.submit(write)
+        try:
+            yield
+            writer.result()
+        finally:
+            aborted.set()
 
-    def cpu_s(self) -> dict[Metric, float]:
-        used = {WORKER_CPU: sum(worker.cpu_s() for worker in self._workers)}
-        if isinstance(self._site.database, Postgres):
-            used[SERVER_CPU] = self._site.database.cpu_s()
-        return used
 
-    def latencies(self, start: float) -> dict[Metric, float]:
-        """Wait for all measured jobs. The others carry the time 0, so they seem older."""
-        jobs = self.producer.receive()
-        deadline = time.monotonic() + 3 * WORKER_TIMEOUT_S
-        while time.monotonic() < deadline:
-            by_worker = request_all(self._workers, "latencies")
-            limit_s = time.monotonic() - start
-            ms = [1000 * each for found in by_worker for each in found if each < limit_s]
-            if len(ms) >= jobs:
-                request_all(self._workers, "handled")  # raises if a worker has stopped
-                p95 = quantiles(ms, n=20, method="inclusive")[-1]
-                return {LATENCY: median(ms), P95_LATENCY: p95}
-            time.sleep(0.1)
-        raise PeerError(f"{self._site.peer} ran only {len(ms)} of {jobs} jobs")
+def latencies(deployment: Deployment, start: float) -> dict[Metric, float]:
+    """Leave out the jobs of the warm-up, which carry the time 0 and so seem older than `start`."""
+    by_worker = request_all(deployment.workers, "latencies")
+    limit_s = time.monotonic() - start
+    ms = [1000 * each for found in by_worker for each in found if each < limit_s]
+    return {LATENCY: median(ms), P95_LATENCY: quantiles(ms, n=20, method="inclusive")[-1]}
 
 
 def measure(sites: Sequence[Site], load: Load) -> dict[Peer, dict[Metric, float]]:
     """Put the load on all these sites at the same time."""
     with ExitStack() as stack:
-        deployments = {site.peer: Deployment(site, load, stack) for site in sites}
+        deployments = {site.peer: Deployment(site, stack, load.workers) for site in sites}
         for each in deployments.values():
             each.start()
-        start = time.monotonic() + load.warm_up_s
-        for each in deployments.values():
-            warm_up = load.times(start - load.warm_up_s, load.warm_up_s)
-            each.producer.send("enqueue_at", warm_up, load.times(start, load.seconds))
+        now = time.monotonic()
+        start = now + load.warm_up_s
+        for site in sites:
+            warm_up = times(load.rate, now, load.warm_up_s)
+            measured = times(load.rate, start, load.seconds)
+            deployments[site.peer].producer.send("enqueue_at", warm_up, measured)
+            if load.commits:
+                commit_times = times(load.commits, now, load.warm_up_s + load.seconds)
+                stack.enter_context(application(site, commit_times))
 
         def cpu_s_at(moment: float) -> dict[Peer, dict[Metric, float]]:
             time.sleep(max(0, moment - time.monotonic()))
@@ -96,5 +88,6 @@ def measure(sites: Sequence[Site], load: Load) -> dict[Peer, dict[Metric, float]
                 metric: 100 * (used_s - before[peer][metric]) / load.seconds
                 for metric, used_s in after[peer].items()
             }
-            results[peer] = shares | each.latencies(start)
+            each.wait_for_more(each.producer.receive())
+            results[peer] = shares | latencies(each, start)
         return results

@@ -37,6 +37,9 @@ WORKER_CPU = Metric("worker CPU", "% of a core", lower_is_better=True)
 SERVER_CPU = Metric("server CPU", "% of a core", lower_is_better=True)
 LATENCY = Metric("p50 latency", "ms", lower_is_better=True)
 P95_LATENCY = Metric("p95 latency", "ms", lower_is_better=True)
+MEAN_WAIT = Metric("mean wait", "ms", lower_is_better=True)
+IDEAL_WAIT = Metric("ideal mean wait", "ms", lower_is_better=True)
+LATE = Metric("late jobs", "%", lower_is_better=True)
 
 BASICS = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, DURABLE_WAKE_UP, CPU, MEMORY]
 SHORT = [SHORT_RATE, SHORT_CPU]

@@ -23,6 +23,7 @@ class Peer(NamedTuple):
     slow: bool = False  # repeats most exercises only where it is one of the best rivals
     large_backlog: bool = False
     max_jobs: int | None = None  # a smaller backlog, for peers that enqueue it one job at a time
+    min_handlers: int = 1  # the lowest limit that a worker accepts for its running jobs
     django: bool = False  # a backend for Django's tasks, which is compared only with the other one
     redis: bool = False  # keeps its jobs in Redis, and is listed with the peers on `engine`
     requirements: tuple[str, ...] = ()  # for pip, if the package name is not enough
@@ -120,6 +121,7 @@ PEERS = [
         table="pgqueuer",
         claimed="pgqueuer WHERE status = 'picked'",
         large_backlog=True,
+        min_handlers=2,
         requirements=("pgqueuer", "asyncpg", "uvloop"),
     ),
     Peer("awa-pg", "awa.py", "PostgreSQL", "100 running, plus unsent acks", slow=True),

@@ -7,7 +7,7 @@ import alkstore
 from alkstore.tasks import App
 
 from . import CONCURRENCY
-from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
+from .protocol import DEFAULTS, HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
 
 
 def create_app(url, queue, handle=None):
@@ -25,18 +25,28 @@ def create_app(url, queue, handle=None):
         time.sleep(WAIT_S)
         job(at)
 
+    def timed(at: float, number: int | None = None, seconds: float = 0) -> None:
+        handle(at, number)
+        if seconds:
+            time.sleep(seconds)
+
     slow = blocking if WORKLOAD == "threads" else waiting
-    return app, app.task(name="job", queue=queue)(slow if WAIT_S else job)
+    plain = timed if DEFAULTS else job
+    return app, app.task(name="job", queue=queue)(slow if WAIT_S else plain)
 
 
 def producer(url, queue):
     _, job = create_app(url, queue)
-    return job.enqueue, lambda jobs: job.enqueue_batch(job.prepare(0.0) for _ in range(jobs))
+    return (
+        job.enqueue,
+        lambda jobs: job.enqueue_batch(job.prepare(0.0) for _ in range(jobs)),
+        lambda payloads: job.enqueue_batch(job.prepare(**payload) for payload in payloads),
+    )
 
 
 def work(url, handle):
     app, _ = create_app(url, QUEUES[0], handle)
-    options = {} if WORKLOAD == "defaults" else {"concurrency": HANDLERS or CONCURRENCY}
+    options = {} if DEFAULTS and not HANDLERS else {"concurrency": HANDLERS or CONCURRENCY}
     app.worker(QUEUES, **options).run()
 
 

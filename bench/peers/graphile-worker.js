@@ -1,7 +1,7 @@
 // graphile-worker with the batching that its documentation advises for many short jobs.
 // Its named queues run jobs serially, so task identifiers take the place of queues.
 const { Logger, makeWorkerUtils, run, runMigrations } = require("graphile-worker");
-const { HANDLERS, QUEUES, WAIT_S, WORKLOAD, serve, sleep } = require("./protocol.js");
+const { DEFAULTS, HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
 
 const logger = new Logger(() => () => {});
 
@@ -12,6 +12,7 @@ serve({
     return [
       (at) => utils.addJob(identifier, { at }),
       (jobs, payload = { at: 0 }) => utils.addJobs(Array(jobs).fill({ identifier, payload })),
+      (payloads) => utils.addJobs(payloads.map((payload) => ({ identifier, payload }))),
     ];
   },
   work: async (connectionString, handle) => {
@@ -25,12 +26,14 @@ serve({
         failJobBatchDelay: 0,
       },
     };
-    const task = ({ at }) => {
-      if (handle(at)) throw new Error("later");
+    const task = ({ at, number, seconds }) => {
+      if (handle(at, number)) throw new Error("later");
+      if (seconds) return sleep(seconds);
     };
     const waiting = (payload) => sleep(WAIT_S).then(() => task(payload));
     const taskList = Object.fromEntries(QUEUES.map((name) => [name, WAIT_S ? waiting : task]));
-    const options = WORKLOAD === "defaults" ? { connectionString } : { preset };
+    const defaults = HANDLERS ? { connectionString, concurrency: HANDLERS } : { connectionString };
+    const options = DEFAULTS ? defaults : { preset };
     await run({ ...options, logger, noHandleSignals: true, taskList });
   },
 });

@@ -5,7 +5,7 @@ import time
 import huey
 from huey.storage import PostgresStorage, SqliteStorage
 
-from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
+from .protocol import DEFAULTS, HANDLERS, RETRY_DELAY_S, WAIT_S, serve
 
 
 class NormalSqliteStorage(SqliteStorage):
@@ -24,22 +24,29 @@ def create_huey(url, handle=None):
         storage = {"storage_class": NormalSqliteStorage, "filename": url, "timeout": 30}
     queue = huey.Huey("q", results=False, **storage)
 
-    @queue.task()
     def job(at):
         if WAIT_S:
             time.sleep(WAIT_S)
         if handle(at):
             raise huey.RetryTask(delay=RETRY_DELAY_S)
 
-    return queue, job
+    def timed(at, number=None, seconds=0):
+        handle(at, number)
+        if seconds:
+            time.sleep(seconds)
+
+    return queue, queue.task(name="job")(timed if DEFAULTS else job)
 
 
 def producer(url, _queue):
-    return create_huey(url)[1], None
+    _, job = create_huey(url)
+    return job, None, lambda payloads: [job(**payload) for payload in payloads]
 
 
 def work(url, handle):
-    options = {} if WORKLOAD == "defaults" else {"workers": HANDLERS or 10, "periodic": False}
+    options = {} if DEFAULTS else {"workers": 10, "periodic": False}
+    if HANDLERS:
+        options["workers"] = HANDLERS
     consumer = create_huey(url, handle)[0].create_consumer(**options)
     consumer._set_signal_handlers = lambda: None  # they need the main thread
     consumer.run()

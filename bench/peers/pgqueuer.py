@@ -13,7 +13,7 @@ from pgqueuer import PgQueuer, Queries
 from pgqueuer.db import AsyncpgDriver
 from pgqueuer.errors import RetryRequested
 
-from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
+from .protocol import DEFAULTS, HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
 
 
 async def driver(url):
@@ -28,9 +28,15 @@ async def install(url):
 
 async def producer(url, queue):
     queries = Queries(await driver(url))
+
+    def each(payloads):
+        encoded = [json.dumps(payload).encode() for payload in payloads]
+        return queries.enqueue([queue] * len(encoded), encoded, [0] * len(encoded))
+
     return (
         lambda at: queries.enqueue(queue, json.dumps({"at": at}).encode()),
         lambda jobs: queries.enqueue([queue] * jobs, [b'{"at": 0}'] * jobs, [0] * jobs),
+        each,
     )
 
 
@@ -43,9 +49,15 @@ async def work(url, handle):
         if handle(json.loads(job.payload)["at"]):
             raise RetryRequested(timedelta(seconds=RETRY_DELAY_S))
 
+    async def timed(job):
+        payload = json.loads(job.payload)
+        handle(payload["at"], payload.get("number"))
+        if seconds := payload.get("seconds"):
+            await asyncio.sleep(seconds)
+
     for queue in QUEUES:
-        worker.entrypoint(queue)(job)
-    if WORKLOAD == "defaults":
+        worker.entrypoint(queue)(timed if DEFAULTS else job)
+    if DEFAULTS and not HANDLERS:
         await worker.run()
     else:  # a limit on the running jobs must be at least twice the batch size
         await worker.run(batch_size=HANDLERS // 2 or 100, max_concurrent_tasks=HANDLERS or None)

@@ -6,7 +6,8 @@ const [URL, WORKLOAD] = process.argv.slice(2);
 const QUEUES = WORKLOAD === "queues" ? Array.from({ length: 20 }, (_, n) => `q${n}`) : ["q"];
 const BATCH = 100;
 const WAITS = { waiting: [0.05, 50], short: [0.005, 10], threads: [0.005, 10] };
-const [WAIT_S, HANDLERS] = WAITS[WORKLOAD] ?? [0, 0];
+const [WAIT_S, HANDLERS] = WAITS[WORKLOAD] ?? [0, Number(WORKLOAD.split("-")[1] ?? 0)];
+const DEFAULTS = WORKLOAD.startsWith("defaults");
 const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic()
 const sleep = (seconds) => seconds > 0 && setTimeout(Math.ceil(seconds * 1000));
 
@@ -21,14 +22,18 @@ async function callsPerSecond(seconds, enqueue) {
 async function serve({ install, producer, work }) {
   const latencies = [];
   const producers = [];
-  let one, many;
-  const handle = (at) => latencies.push(now() - at) % 10 === 0 && WORKLOAD === "retries";
+  const starts = [];
+  let one, many, each;
+  const handle = (at, number) => {
+    if (number !== undefined) starts.push([number, now()]);
+    return latencies.push(now() - at) % 10 === 0 && WORKLOAD === "retries";
+  };
   const requests = {
     ping: () => {},
     install: async () => void (await install(URL)),
     connect: async () => {
       for (const queue of QUEUES) producers.push(await producer(URL, queue));
-      [one, many] = producers[0];
+      [one, many, each] = producers[0];
       return true;
     },
     enqueue_singly: (seconds) => callsPerSecond(seconds, () => one(0)),
@@ -44,7 +49,16 @@ async function serve({ install, producer, work }) {
         await sleep(at - now());
         await one(number < warmUp.length ? 0 : now());
       }
-      return measured.length;
+      return warmUp.length + measured.length;
+    },
+    enqueue_payloads: async (calls) => {
+      const began = [];
+      for (const [at, payloads] of calls) {
+        await sleep(at - now());
+        began.push(now());
+        await each(payloads);
+      }
+      return began;
     },
     enqueue_steadily: async (start, end, intervalS, jobs, padding) => {
       let calls = 0;
@@ -62,6 +76,7 @@ async function serve({ install, producer, work }) {
     work: () => work(URL, handle),
     handled: () => latencies.length,
     latencies: () => latencies,
+    starts: () => starts,
     take_histogram: (bucketsPerE) => {
       const counts = {};
       for (const latency of latencies.splice(0)) {
@@ -81,4 +96,4 @@ async function serve({ install, producer, work }) {
   }
 }
 
-module.exports = { HANDLERS, QUEUES, WAIT_S, WORKLOAD, serve, sleep };
+module.exports = { DEFAULTS, HANDLERS, QUEUES, WAIT_S, WORKLOAD, serve, sleep };

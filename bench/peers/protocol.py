@@ -10,8 +10,13 @@ A peer provides three functions, sync or async:
 A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
 has the job retried later if that returns true. If `WAIT_S` is set, it first waits that long, and
 the worker has `HANDLERS` handlers. Peers in the sustained run also accept `many(jobs, payload)`.
-In the workload "threads", the handler is sync if the peer allows it. In "defaults", the worker has
-its default options. Only the peers of `everyday.py` support these two.
+
+Only the peers of `everyday.py` support the following workloads. In "threads", the handler is sync
+if the peer allows it. In "defaults", the worker has its default options, and in "defaults-4" it has
+those and four handlers. These two set `DEFAULTS`: a payload can then also have `number` and
+`seconds`, and the handler calls `handle(at, number)` before it sleeps that long. For such jobs, the
+producer returns a third function, each(payloads), which uses a bulk enqueue if the peer has one.
+
 `protocol.js` is the equivalent for Node.js.
 """
 
@@ -41,7 +46,8 @@ BATCH = 100
 PAYLOAD = {"at": 0}
 RETRY_DELAY_S = 3600
 WAITS = {"waiting": (latency.JOB_S, latency.HANDLERS), "short": (0.005, 10), "threads": (0.005, 10)}
-WAIT_S, HANDLERS = WAITS.get(WORKLOAD, (0, 0))
+WAIT_S, HANDLERS = WAITS.get(WORKLOAD, (0, int(WORKLOAD.partition("-")[2] or 0)))
+DEFAULTS = WORKLOAD.startswith("defaults")
 
 
 async def call(function: Callable[..., Any], *arguments: object) -> Any:
@@ -64,6 +70,7 @@ class Requests:
     def __init__(self, install: Any, producer: Any, work: Any) -> None:
         self._install, self._producer, self._work = install, producer, work
         self._latencies: list[float] = []
+        self._starts: list[tuple[int, float]] = []
 
     def ping(self) -> None:
         pass
@@ -74,7 +81,7 @@ class Requests:
     async def connect(self) -> bool:
         """Return whether the peer can enqueue batches."""
         self._producers = [await call(self._producer, URL, queue) for queue in QUEUES]
-        self._one, self._many = self._producers[0]
+        self._one, self._many, *_ = self._producers[0]
         return self._many is not None
 
     async def enqueue_singly(self, seconds: float) -> float:
@@ -95,7 +102,17 @@ class Requests:
         for number, at in enumerate(warm_up + measured):
             await asyncio.sleep(at - time.monotonic())
             await call(self._one, 0 if number < len(warm_up) else time.monotonic())
-        return len(measured)
+        return len(warm_up) + len(measured)
+
+    async def enqueue_payloads(self, calls: list[tuple[float, list[object]]]) -> list[float]:
+        """Enqueue each list of payloads at its time. Return the times at which the calls began."""
+        _, _, each = self._producers[0]
+        began = []
+        for at, payloads in calls:
+            await asyncio.sleep(at - time.monotonic())
+            began.append(time.monotonic())
+            await call(each, payloads)
+        return began
 
     async def enqueue_steadily(
         self, start: float, end: float, interval_s: float, jobs: int, padding: int
@@ -111,7 +128,7 @@ class Requests:
     async def fill(self, jobs: int) -> None:
         size = BATCH if len(QUEUES) > 1 else BATCH * 100
         for number, done in enumerate(range(0, jobs, size)):
-            one, many = self._producers[number % len(QUEUES)]
+            one, many, *_ = self._producers[number % len(QUEUES)]
             count = min(size, jobs - done)
             if many:
                 await call(many, count)
@@ -122,7 +139,9 @@ class Requests:
     def work(self) -> None:
         record, counter = self._latencies.append, itertools.count(1)
 
-        def handle(at: float) -> None:
+        def handle(at: float, number: int | None = None) -> None:
+            if number is not None:
+                self._starts.append((number, time.monotonic()))
             record(time.monotonic() - at)
 
         def retry_every_tenth(at: float) -> bool:
@@ -144,6 +163,10 @@ class Requests:
 
     def latencies(self) -> list[float]:
         return self._latencies
+
+    def starts(self) -> list[tuple[int, float]]:
+        """Return the number and the start time of each job that had a number."""
+        return self._starts
 
     def take_histogram(self, buckets_per_e: int) -> Counter[int]:
         """Count the latencies by the logarithm of their seconds, and forget them."""
