@@ -67,6 +67,11 @@ class ListingSchedule:
             wait_s = max(wait_s, 2 * _FIND_TENANTS_S)
         self.due_at = started_at + max(_FIND_TENANTS_S, min(wait_s, self._poll_s))
 
+    def align(self, second_at: float) -> None:
+        """Move a listing within the next second to its start, when delayed jobs become due."""
+        if self.due_at < second_at + 1:
+            self.due_at = min(self.due_at, max(second_at, self._may_list_at))
+
     def record_failure(self, now: float) -> float:
         """Start a backoff, and return its length."""
         wait_s = max(_FIND_TENANTS_S, self._backoff.next_s())

@@ -170,7 +170,7 @@ def prefetched_keys():
             note_next_job.using(serial_key=key).enqueue()
         with (
             patch.object(in_flight.InFlight, "_prefetch_target", return_value=100),
-            patch.object(in_flight, "_STALE_AFTER_S", 600),
+            patch.object(in_flight.PrefetchPolicy, "stale_at", return_value=float("inf")),
         ):
             options = {"concurrency": 1, "burst": True, "scheduler": False}
             call_command("alkstore_worker", "default", *flags, **options)

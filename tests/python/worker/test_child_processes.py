@@ -21,8 +21,8 @@ from tests.python.helpers import process_handlers as handlers
 from tests.python.helpers.process_handlers import HANDLERS, is_alive, note, notes
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
-    LONG_S,
     is_gone,
+    keep_prefetched_jobs,
     record,
     running,
     settled,
@@ -453,7 +453,7 @@ def test_no_job_is_claimed_for_a_child_that_is_starting(store, queue, monkeypatc
 @sqlite_only
 def test_prefetched_jobs_are_released_while_a_crashed_child_is_replaced(store, queue, monkeypatch):
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
-    monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", LONG_S)
+    keep_prefetched_jobs(monkeypatch)
     add(queue, "succeed")
     add(queue, "crash", payload={"signal": signal.SIGKILL})
     behind = add(queue, "succeed")

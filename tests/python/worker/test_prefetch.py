@@ -22,6 +22,7 @@ from tests.python.helpers.workers import (
     is_waiting_for_jobs,
     record,
     running,
+    skip_slow_start,
 )
 
 
@@ -47,8 +48,9 @@ class Rounds:
 def test_jobs_prefetched_behind_long_jobs_are_released_once(
     store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
+    skip_slow_start(monkeypatch)
     # Prefetch all jobs, however long the short ones take on a busy machine.
-    monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
+    monkeypatch.setattr("alkstore.worker.prefetch._PREFETCH_WINDOW_S", LONG_S)
     rounds = Rounds(monkeypatch)
     queue = store.queue("q")
 

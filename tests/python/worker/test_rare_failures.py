@@ -251,7 +251,7 @@ def test_a_skipped_job_does_not_count_toward_the_average_run_time(store: Store) 
     claimed.lost = True
     assert in_flight.start_jobs() == []
     assert in_flight.claims() == set()
-    assert in_flight._average_run_s is None
+    assert in_flight._policy._average_run_s is None
 
 
 def test_an_abandoned_handlers_late_ack_does_not_replace_its_retry(store: Store) -> None:

@@ -28,8 +28,10 @@ from tests.python.helpers.workers import (
     count,
     is_gone,
     is_waiting_for_jobs,
+    keep_prefetched_jobs,
     record,
     running,
+    skip_slow_start,
     warnings,
 )
 
@@ -203,13 +205,14 @@ def test_many_queues_take_short_turns(wanted, free, shares):
     ("prefetch", "run_s", "capacity"), [(100, 0.00001, 100), (100, 0.001, 0), (99, 0.00001, 0)]
 )
 def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
-    local, prefetch, run_s, capacity
+    local, prefetch, run_s, capacity, monkeypatch
 ):
+    skip_slow_start(monkeypatch)
     [claimed] = claim_all(local, "q")
     in_flight = InFlight(1, prefetch, Completer(local._engine))
     in_flight.add([ClaimedJob(claimed.job, time.monotonic()) for _ in range(1 + prefetch)])
     in_flight.start_jobs()
-    in_flight._average_run_s = in_flight._pace._s_per_job = run_s
+    in_flight._policy._average_run_s = in_flight._pace._s_per_job = run_s
     in_flight._pace._round_s = 0.004
     in_flight._stale_at = lambda: float("inf")
     assert in_flight.capacity() == capacity
@@ -220,10 +223,11 @@ def test_the_next_claim_overlaps_only_jobs_that_are_shorter_than_it(
     [(1000, 500, 100), (70, 500, 70), (40, 500, 50), (1000, FETCH_BYTES // 6, 75)],
 )
 def test_a_chained_claim_grows_as_far_as_prefetch_speed_and_memory_allow(
-    local, starts, payload_bytes, size
+    local, starts, payload_bytes, size, monkeypatch
 ):
+    skip_slow_start(monkeypatch)
     in_flight = InFlight(1, 100, Completer(local._engine))
-    in_flight._average_run_s = 0.00001
+    in_flight._policy._average_run_s = 0.00001
     in_flight._pace.starts_per_round = lambda: starts
     assert in_flight.next_claim_size(50, payload_bytes) == size
 
@@ -234,8 +238,8 @@ def chained(store, engine, monkeypatch):
     if engine != "postgres":
         pytest.skip("only a server can work during a claim")
     monkeypatch.setattr(in_flight_module.Pace, "starts_per_round", lambda _: 1000)
-    monkeypatch.setattr("alkstore.worker.in_flight._PREFETCH_WINDOW_S", LONG_S)
-    monkeypatch.setattr("alkstore.worker.in_flight._STALE_AFTER_S", LONG_S)
+    monkeypatch.setattr("alkstore.worker.prefetch._PREFETCH_WINDOW_S", LONG_S)
+    keep_prefetched_jobs(monkeypatch)
     monkeypatch.setattr(dispatcher, "_MAX_CHAIN_S", LONG_S)
     commit, sizes = dispatcher.Rounds._commit, []
 

@@ -10,17 +10,24 @@ import pytest
 
 from alkstore import InvalidOption, Retry, Worker
 from alkstore.tasks import App
-from alkstore.worker import completer, dispatcher, in_flight
+from alkstore.worker import completer, dispatcher
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import LONG_S, Calls, is_gone, record, running
+from tests.python.helpers.workers import (
+    LONG_S,
+    Calls,
+    is_gone,
+    keep_prefetched_jobs,
+    record,
+    running,
+)
 
 
 @pytest.fixture
 def always_prefetch(monkeypatch):
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
-    monkeypatch.setattr(in_flight, "_STALE_AFTER_S", inf)
+    keep_prefetched_jobs(monkeypatch)
 
 
 def test_the_ack_of_a_long_job_claims_the_next_job_of_its_key(store, gate, monkeypatch):
