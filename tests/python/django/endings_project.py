@@ -54,6 +54,8 @@ def end(ending):
     job = local.job = current_job()
     for step in ending.split("_"):
         if error := {"raise": OSError, "Fail": Fail, "Retry": Retry, "Snooze": Snooze}.get(step):
+            if ending.startswith("return"):
+                return error(3600)
             raise error(3600)
         match step:
             case "ack":
