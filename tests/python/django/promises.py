@@ -346,6 +346,15 @@ class Options(TestCase):
         with patch.dict("alkstore.django.tasks._schedules"):
             task_options(schedule="@every 1h")(greet)
 
+    def test_a_second_schedule_is_reported(self):
+        with patch.dict("alkstore.django.tasks._schedules"):
+            with self.assertNoLogs("alkstore"):
+                for _ in range(2):  # as when a module is imported again
+                    daily = task_options(schedule=Cron("0 7 * * *"))(echo)
+            with self.assertLogs("alkstore") as logs:
+                task_options(schedule="@every 1h")(daily)
+        assert "declares two schedules" in logs.output[0]
+
     def test_mistakes_fail_at_import(self):
         with self.assertRaisesRegex(TypeError, "above @task"):
             task_options()(not_a_task)
@@ -538,6 +547,11 @@ class HistoryHookAndDebounce(TestCase):
             with self.assertLogs("alkstore.tasks") as logs:
                 enqueue("ada")
             assert "use the same idempotency_key" in logs.output[0]
+
+    def test_a_cancel_without_the_tenant_is_reported_in_a_transaction(self):
+        with transaction.atomic(), self.assertLogs("alkstore.tasks") as logs:
+            assert not send_twice.cancel(send_twice.using(tenant="acme").enqueue("ada").id)
+        assert "because the job has a tenant" in logs.output[0]
 
     def test_a_debounced_task_runs_once_with_the_last_arguments(self):
         debounced = send.using(unique_key="ada", debounce_s=30, max_delay_s=300)
