@@ -80,7 +80,7 @@ def receiver(task_result, **_):
 
 signals.task_finished.connect(receiver)
 """
-PROGRAM = """
+SET_UP = """
 from asgiref.sync import async_to_sync
 from django.core.management import call_command
 from django.db import connection
@@ -92,6 +92,8 @@ call_command("makemigrations", "shop")
 call_command("migrate_schemas", "--shared")
 acme = Customer.objects.create(schema_name="acme")
 Customer.objects.create(schema_name="other")
+"""
+PROGRAM = """
 for task in (plain, plain, awaited, awaited, raw, raw):
     task.enqueue(task.name)
 connection.set_tenant(acme)
@@ -107,8 +109,64 @@ RUNNERS = {
 }
 
 
-@pytest.mark.parametrize("runner", RUNNERS)
-def test_a_job_writes_only_to_its_own_schema(runner, empty_pg_url, tmp_path, monkeypatch):
+INLINE = """
+from django.test import override_settings
+
+inline = {"default": {"BACKEND": "alkstore.django.tasks.InlineBackend"}}
+with override_settings(TASKS=inline, ALKSTORE_MIDDLEWARE=[]):
+    connection.set_tenant(acme, include_public=False)
+    for task in (plain, awaited, raw):
+        task.enqueue(task.name)
+        assert (connection.tenant, connection.include_public_schema) == (acme, False)
+"""
+APP = """
+import asyncio, contextlib
+from asgiref.sync import sync_to_async
+from alkstore.django.database import target
+from alkstore.tasks import App
+from shop import tasks
+
+app, wrapped = App(target(), name="shop"), App(target(), name="wrapped")
+
+@wrapped.use
+@contextlib.asynccontextmanager
+async def middleware(context):
+    yield
+
+plain = app.task(tasks.plain.func, name="plain")
+awaited = app.task(tasks.awaited.func, name="awaited")
+in_middleware = wrapped.task(tasks.plain.func, name="in_middleware", queue="wrapped")
+failing = app.task(tasks.failing.func, name="failing")
+app.on_dead(lambda dead: tasks.plain.func("hook"))
+both = asyncio.Barrier(2)
+
+@app.task(name="concurrent")
+async def concurrent(schema):
+    await sync_to_async(lambda: tasks.connection.set_schema(schema))()
+    await both.wait()
+    await tasks.Note.objects.acreate(text="concurrent")
+"""
+APP_PROGRAM = """
+import asyncio
+from alkstore.testing import drain
+from shop import app as shop
+
+for run in (drain, lambda app: app.worker(burst=True).run()):
+    for _ in range(2):
+        shop.failing.enqueue()
+        for task in (shop.plain, shop.awaited, shop.in_middleware):
+            asyncio.run(task.aenqueue(task.name))
+    run(shop.app)
+    run(shop.wrapped)
+shop.concurrent.enqueue("acme")
+shop.concurrent.enqueue("public")
+shop.app.worker(burst=True, concurrency=2).run()
+"""
+
+
+@pytest.fixture
+def check(empty_pg_url, tmp_path, monkeypatch):
+    """Run a program in a new project, and compare the notes in each schema."""
     page = read("guides/django-middleware", "python")
     setting, middleware = (each for each in blocks(page, "python") if "pass_schema" in each)
     login = {key.upper(): value for key, value in conninfo_to_dict(empty_pg_url).items()}
@@ -116,15 +174,31 @@ def test_a_job_writes_only_to_its_own_schema(runner, empty_pg_url, tmp_path, mon
     monkeypatch.chdir(tmp_path)
     Path("settings.py").write_text(SETTINGS % login + setting)
     Path("shop").mkdir()
-    for name, text in {"models": MODELS, "tasks": TASKS, "schemas": middleware}.items():
+    for name, text in {"models": MODELS, "tasks": TASKS, "schemas": middleware, "app": APP}.items():
         Path(f"shop/{name}.py").write_text(text)
 
-    program = PROGRAM + RUNNERS[runner]
-    log = output([sys.executable, "-m", "django", "shell", "--settings=settings", "-c", program])
+    def check(program, **expected):
+        shell = [sys.executable, "-m", "django", "shell", "--settings=settings"]
+        log = output([*shell, "-c", SET_UP + program])
+        with psycopg.connect(empty_pg_url) as connection:
+            for schema, texts in expected.items():
+                rows = connection.execute(f"SELECT text FROM {schema}.shop_note")
+                assert sorted(text for (text,) in rows) == sorted(texts), log
 
+    return check
+
+
+@pytest.mark.parametrize("runner", RUNNERS)
+def test_a_job_writes_only_to_its_own_schema(check, runner):
     tasks = ["plain", "awaited", "raw"]
-    expected = {"other": [], "acme": tasks, "public": [*tasks, *tasks, "hook", "receiver"]}
-    with psycopg.connect(empty_pg_url) as connection:
-        for schema, texts in expected.items():
-            rows = connection.execute(f"SELECT text FROM {schema}.shop_note")
-            assert sorted(text for (text,) in rows) == sorted(texts), log
+    public = [*tasks, *tasks, "hook", "receiver"]
+    check(PROGRAM + RUNNERS[runner], other=[], acme=tasks, public=public)
+
+
+def test_an_inline_task_runs_in_its_callers_schema(check):
+    check(INLINE, other=[], acme=["plain", "awaited", "raw"], public=[])
+
+
+def test_the_tasks_of_an_app_do_not_share_a_schema(check):
+    public = [*4 * ["plain", "awaited", "in_middleware", "hook"], "concurrent"]
+    check(APP_PROGRAM, other=[], acme=["concurrent"], public=public)
