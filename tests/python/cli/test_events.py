@@ -63,3 +63,18 @@ def test_a_payload_is_corrected_unless_its_job_is_running(command, store, monkey
     feed(monkeypatch, b'{"to": 4}\n')
     assert objects(command(*correct, "-", "--json")[1]) == [{"queue": queue.name, "job_id": job_id}]
     assert [job.payload for job in queue.dead_jobs()] == [{"to": 4}]
+
+
+def test_a_tasks_call_is_not_lost_by_mistake(command, store):
+    queue, call = store.queue("q/tenant=a"), {"task": "charge", "args": [7, "USD"]}
+    job_id = queue.enqueue(call)
+    correct, old = ("set-payload", "q", str(job_id)), queue.get_job(job_id).payload_text
+    for listing in ("get", str(job_id)), ("jobs", "q"):
+        status, _, error = command(*correct, command(*listing, "--json")[1])
+        assert (status, "is a row of" in error, queue.get_job(job_id).payload) == (1, True, call)
+    for other in '[7,"EUR"]', '{"task":"charge","currency":"EUR"}':
+        status, _, error = command(*correct, other)
+        assert (status, queue.get_job(job_id).payload_text) == (0, other)
+        assert error.endswith(f"the old payload was: {old}\n")
+        status, _, error = command(*correct, old)
+        assert (status, error) == (0, "")

@@ -4,12 +4,14 @@ from __future__ import annotations
 
 import os
 import sqlite3
+import stat
 from collections.abc import Iterator
 from contextlib import contextmanager
 
 from ...errors import BY_CODE, AlkstoreError, Busy, Unavailable, driver_error
 from ..adapters import is_lost, unavailable
 
+_ROOT_UID = 0
 _FILE_UNUSABLE = {
     sqlite3.SQLITE_READONLY,
     sqlite3.SQLITE_IOERR,
@@ -53,16 +55,44 @@ def raise_by_code(raised: Exception, tx: object = None, path: str = "") -> None:
 def explained(error: sqlite3.Error, path: str) -> str:
     """Return an error's message, with the WAL files of `path` if their permissions caused it."""
     is_refusal = primary_code(error) in (sqlite3.SQLITE_READONLY, sqlite3.SQLITE_CANTOPEN)
-    if not (is_refusal and _is_writable(path)):
-        return str(error)
+    if is_refusal and _is_writable(path) and (problem := wal_permission_problem(path)):
+        return f"{error}; {problem}"
+    return str(error)
+
+
+def wal_permission_problem(path: str) -> str | None:
+    """Describe the WAL files whose permissions keep a user from writing to the database.
+
+    That is the current user or, if the database is read-only for that user, its owner.
+    """
     path = os.path.realpath(path)  # SQLite puts the files beside the target of a symbolic link
     files = (f"{path}-wal", f"{path}-shm")
-    if denied := [file for file in files if not _is_writable(file) and os.path.exists(file)]:
-        return (
-            f"{error}; this user cannot write to {' and '.join(denied)}, which another user may "
-            f"have created: apply the owner and permissions of {path} with chown and chmod"
-        )
-    return str(error)
+    if _is_writable(path):
+        user = "this user"
+        denied = [file for file in files if _is_read_only(file)]
+    else:
+        user = "the database's owner"
+        denied = [file for file in files if _excludes_owner(file, path)]
+    if not denied:
+        return None
+    return (
+        f"{user} cannot write to {' and '.join(denied)}, which another user may have created: "
+        f"apply the owner and permissions of {path} with chown and chmod"
+    )
+
+
+def _is_read_only(file: str) -> bool:
+    # Other processes create and delete the WAL files at any time.
+    return os.path.exists(file) and not _is_writable(file) and os.path.exists(file)
+
+
+def _excludes_owner(file: str, database: str) -> bool:
+    try:
+        found, owner = os.stat(file), os.stat(database).st_uid
+    except OSError:
+        return False
+    is_shared = found.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+    return owner not in (_ROOT_UID, found.st_uid) and not is_shared
 
 
 def _is_writable(path: str) -> bool:
