@@ -1,6 +1,6 @@
 -- The finding about failing jobs, and the count of retrying jobs.
 BEGIN;
-SELECT plan(14);
+SELECT plan(15);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -204,6 +204,17 @@ SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q
 SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
   '6 jobs are being retried: task send fails with down');
 SELECT pg_temp.verdict('[doctor-failing] the tenant is named if no other has failed jobs of the task');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(CASE i WHEN 1 THEN 'q/tenant=b' ELSE 'q/tenant=a' END, '1') FROM generate_series(1, 1002) i;
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q/tenant=a', 'w', 1000);
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q/tenant=a', 'w', 1);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1001 jobs are being retried: attempts fail with down (tenant a)');
+SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q/tenant=b', 'w', 1);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '1002 jobs are being retried: attempts fail with down');
+SELECT pg_temp.verdict('[doctor-failing] a tenant that fills the sample is not named if another fails too');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -254,3 +254,17 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 1000)
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=b', job_id, attempt, 'down', 60 FROM alkstore_claimed;
 SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
 --> 6 jobs are being retried: task send fails with down
+
+-- [doctor-failing] a tenant that fills the sample is not named if another fails too
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 1002)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT iif(i = 1, 'q/tenant=b', 'q/tenant=a'), '1' FROM n ORDER BY i;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=a', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=a', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1001 jobs are being retried: attempts fail with down (tenant a)
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 1);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=b', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 1002 jobs are being retried: attempts fail with down
