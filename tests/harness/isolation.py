@@ -1,6 +1,6 @@
 """Runs the PostgreSQL isolation specs, which interleave the steps of concurrent sessions.
 
-    python -m tests.harness.isolation [--accept] [SPEC...]
+    python -m tests.harness.isolation [--accept] [--quiet] [SPEC...]
 
 PostgreSQL's isolationtester runs each spec in tests/sql/isolation. The output is compared with
 expected/<spec>.out, which --accept overwrites.
@@ -17,6 +17,7 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from pathlib import Path
 
+from tests.harness import tap
 from tests.harness.pgtap import DEADLINE_S, INSTALL, ROOT, psql
 from tests.harness.ram_disk import temporary_files_in_ram
 from tests.harness.server import installed_file, server_url
@@ -55,11 +56,12 @@ def check(program: Path, url: str, spec: Path, *, accept: bool) -> list[str]:
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--accept", action="store_true", help="overwrite the expected output")
+    parser.add_argument("--quiet", action="store_true", help="print only failures and a summary")
     parser.add_argument("specs", nargs="*", type=Path)
     options = parser.parse_args(arguments)
     specs = options.specs or sorted(SUITE.glob("*.spec"))
     with server_url() as server:
-        return check_all(server, specs, accept=options.accept)
+        return check_all(server, specs, accept=options.accept, quiet=options.quiet)
 
 
 @contextmanager
@@ -80,7 +82,7 @@ def database(server: str) -> Iterator[str]:
         psql("-c", statement, database=server)
 
 
-def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
+def check_all(server: str, specs: list[Path], *, accept: bool, quiet: bool = False) -> int:
     """Run the specs in a temporary database and return the exit status."""
     program = isolationtester()
     failed = 0
@@ -88,10 +90,8 @@ def check_all(server: str, specs: list[Path], *, accept: bool) -> int:
         for number, spec in enumerate(specs, start=1):
             differences = check(program, url, spec, accept=accept)
             failed += bool(differences)
-            print(f"{'not ok' if differences else 'ok'} {number} - {spec.stem}", flush=True)
-            for line in differences:
-                print(f"#   {line}")
-    print(f"1..{len(specs)}")
+            tap.print_result(number, spec.stem, differences, quiet=quiet)
+    tap.print_summary(len(specs), failed, quiet=quiet)
     return 1 if failed or not specs else 0
 
 

@@ -1,6 +1,6 @@
 """Runs the pgTAP suite in tests/sql/postgres with pg_prove.
 
-    python -m tests.harness.pgtap [--skip-large | --only-large] [--quick] [FILE...]
+    python -m tests.harness.pgtap [--skip-large] [--quick] [FILE...]
 
 The tests run in a temporary database, in which psql has installed alkstore and pgTAP.
 """
@@ -9,6 +9,7 @@ from __future__ import annotations
 
 import argparse
 import os
+import re
 import shutil
 import subprocess
 import sys
@@ -72,18 +73,22 @@ def database(server: str) -> Iterator[str]:
 
 
 def prove(url: str, files: Sequence[Path]) -> int:
-    """Run test files and return the exit status."""
-    return subprocess.run(["pg_prove", "--dbname", url, *files]).returncode
+    """Run test files and return the exit status. The files that pass are not listed."""
+    command = ["pg_prove", "--dbname", url, *files]
+    with subprocess.Popen(command, stdout=subprocess.PIPE, errors="replace") as process:
+        for line in process.stdout or ():
+            if not re.search(r"\.sql \.+ ok$", line):
+                print(line, end="", flush=True)
+    return process.returncode
 
 
 def main(arguments: list[str]) -> int:
     parser = argparse.ArgumentParser(description=(__doc__ or "").splitlines()[0])
     parser.add_argument("--skip-large", action="store_true", help="skip core/payload.sql")
-    parser.add_argument("--only-large", action="store_true", help="run only that file")
     parser.add_argument("--quick", action="store_true", help="run the first file of each directory")
     parser.add_argument("files", nargs="*", type=Path)
     options = parser.parse_args(arguments)
-    files = [LARGE] if options.only_large else options.files or suite()
+    files = options.files or suite()
     if options.skip_large:
         files = [file for file in files if file != LARGE]
     if options.quick:

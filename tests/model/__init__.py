@@ -3,7 +3,7 @@
 A state machine draws a random step, such as an enqueue, a claim, a clock change or a rollback. It
 applies the step to an in-memory model, and through a driver to each database. It then checks that
 the results and all observable state are equal. The database clock is frozen, and moves only when a
-step moves it. tests/python/tools/test_model.py runs the machine under Hypothesis, which shrinks a
+step moves it. tests/python/model/test_model.py runs the machine under Hypothesis, which shrinks a
 failure to a short sequence of steps.
 
 The model:

@@ -13,8 +13,8 @@ import sys
 import pytest
 
 TESTS = {
-    "steps": ["tests/python/tools/test_model.py", "-k", "the_model"],
-    "inputs": ["tests/python/tools/test_bad_input.py"],
+    "steps": ["tests/python/model/test_model.py", "-k", "the_model"],
+    "inputs": ["tests/python/model/test_bad_input.py"],
 }
 
 

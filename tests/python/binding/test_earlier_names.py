@@ -1,6 +1,6 @@
 """Import paths and arguments of earlier releases behave as they did.
 
-tools/test_public_surface.py checks that they exist.
+compatibility/test_public_surface.py checks that they exist.
 """
 
 from __future__ import annotations

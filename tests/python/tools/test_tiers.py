@@ -2,7 +2,7 @@
 
 import pytest
 
-from tests.python.helpers.tiers import unsampled
+from tests.python.helpers.tiers import redundant, unsampled
 
 pytestmark = pytest.mark.slow
 
@@ -36,3 +36,12 @@ def test_a_sample_has_each_engine_and_row(pytester, monkeypatch, values, expecte
     assert {item.originalname for item in omitted} <= {"test_part"}
     kept = [item for item in items if item not in omitted and not item.get_closest_marker("matrix")]
     assert [i.callspec.id for i in kept if i.originalname == "test_part"] == expected.split()
+
+
+def test_each_matrix_value_keeps_one_case(pytester, monkeypatch):
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    pytester.makeini("[pytest]\nmarkers =\n sampled\n matrix")
+    values = "@mark.parametrize('a', [param(n, marks=mark.matrix) for n in range(3)])"
+    items = pytester.getitems(f"{ENGINES}@mark.sampled\n{values}\ndef test_it(engine, a): ...")
+    kept = set(items) - redundant(items)
+    assert sorted(item.callspec.params["a"] for item in kept) == [0, 1, 2]
