@@ -21,7 +21,7 @@ from bench.peers import PEERS
 from tests.harness.server import Server
 from tests.python.helpers.platforms import needs_linux
 
-pytestmark = [pytest.mark.slow, needs_linux("/proc")]
+pytestmark = [pytest.mark.slow, pytest.mark.matrix, needs_linux("/proc")]
 
 BY_NAME = {str(peer): peer for peer in PEERS}
 TASKS, HUEY, LITEQUEUE = (
