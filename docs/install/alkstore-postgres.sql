@@ -12865,15 +12865,18 @@ CREATE OR REPLACE VIEW @alkstore@._doctor_failing AS
 WITH sample AS MATERIALIZED (
   SELECT
     f.base, f.id, f.failures, f.total, coalesce(left(@alkstore@._task_name(j.payload), 200), '') COLLATE "C" AS task,
-    split_part(left(j.retry_error, 100), chr(10), 1) AS error, substr(j.queue, length(f.base || '/tenant=') + 1) AS tenant
+    split_part(left(j.retry_error, 100), chr(10), 1) AS error,
+    -- One tenant can fill a sample although the others fail too.
+    CASE WHEN f.total <= 1000 OR f.is_one_queue THEN substr(j.queue, length(f.base || '/tenant=') + 1) END AS tenant
   FROM (
     SELECT
       f.*, count(*) OVER (PARTITION BY f.base) AS total,
+      min(f.queue) OVER (PARTITION BY f.base) = max(f.queue) OVER (PARTITION BY f.base) AS is_one_queue,
       row_number() OVER (PARTITION BY f.base, f.failures <= 5 ORDER BY f.failures DESC, f.id DESC) AS place
     FROM (
       SELECT
         CASE WHEN starts_with(j.queue, '__alkstore_outbox_') THEN j.queue ELSE split_part(j.queue, '/tenant=', 1) END AS base,
-        j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
+        j.queue, j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
       FROM @alkstore@._job j WHERE j.attempts > j.released AND (j.retry_error IS NOT NULL OR NOT j.lapsed)) f
     WHERE f.failures > 0) f
   JOIN @alkstore@._job j USING (id) WHERE f.place <= 1000
@@ -13358,6 +13361,17 @@ dead AS MATERIALIZED (
     e.queue, ((SELECT t.by_queue FROM dead_totals t) -> e.queue)::bigint AS total,
     min(left(e.line, 100)) AS error, max(left(e.line, 100)) AS other_error, sum(e.jobs) AS jobs
   FROM errors e GROUP BY e.queue, (SELECT g.error_group FROM @alkstore@._jobs_by_error g WHERE g.job_id = e.job_id)
+),
+dead_children AS MATERIALIZED (
+  SELECT
+    split_part(c.queue, '/tenant=', 1) AS base, array_agg(c.job_id) AS job_ids,
+    (SELECT split_part(p.queue, '/tenant=', 1) FROM @alkstore@._dead_job p WHERE p.id = c.parent_id) AS dead_parent_base
+  FROM @alkstore@._child c WHERE c.outcome = 'dead' GROUP BY c.parent_id, 1
+),
+-- Reviving only one of these queues would run a parent without its children. A discarded child keeps the outcome `dead`.
+needs_children AS MATERIALIZED (
+  SELECT DISTINCT c.dead_parent_base FROM dead_children c
+  WHERE c.dead_parent_base <> c.base AND (SELECT true FROM @alkstore@._dead_job d WHERE d.id = ANY (c.job_ids) LIMIT 1)
 )
 -- Check-ins are optional. If no worker has ever checked in for the queue, one may still be running, so this is only a warning.
 SELECT
@@ -13442,11 +13456,14 @@ SELECT
     CASE d.total WHEN 1 THEN '1 dead job, with %3$s' ELSE '%s dead jobs, %s with %s' END, d.total,
     CASE WHEN sum(d.jobs) < d.total THEN 'about ' ELSE '' END || div(max(d.jobs) * d.total, sum(d.jobs)),
     (array_agg(CASE d.error WHEN d.other_error THEN 'the error: ' ELSE 'an error like: ' END || d.error ORDER BY d.jobs DESC, d.error))[1]),
-  -- A loop, because Citus refuses a call for each row of a query on jobs.
-  'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$s.dead_job_details WHERE queue = %2$s;'
-  '  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN'
-  ' FOR d IN SELECT full_queue, job_id FROM %1$s.dead_job_details WHERE queue = %2$s'
-  ' LOOP PERFORM %1$s.revive(d.full_queue, d.job_id); END LOOP; END $revive$;'
+  'SELECT job_id, split_part(last_error, chr(10), 1) AS error FROM %1$s.dead_job_details WHERE queue = %2$s;' || CASE
+    WHEN d.queue IN (TABLE needs_children) THEN
+      '  -- some have dead children in other queues; retry those first, or all dead jobs together:  alkstore revive --all-queues --all'
+    ELSE  -- a loop, because Citus refuses a call for each row of a query on jobs
+      '  -- to retry them (or use discard to delete them): DO $revive$ DECLARE d record; BEGIN'
+      ' FOR d IN SELECT full_queue, job_id FROM %1$s.dead_job_details WHERE queue = %2$s'
+      ' LOOP PERFORM %1$s.revive(d.full_queue, d.job_id); END LOOP; END $revive$;'
+    END
 FROM dead d GROUP BY d.queue, d.total;
 
 CREATE OR REPLACE VIEW @alkstore@._doctor_claims AS
@@ -14203,7 +14220,7 @@ Example:
 -- run_jobs is a worker that runs inside PostgreSQL. It checks its arguments, and then repeats steps 2 to 8 for each job.
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller's privileges, and
--- sets search_path first and after every COMMIT. Its declarations are resolved before that, so they qualify every name.
+-- sets search_path first and after every COMMIT but the last. Its declarations are resolved before that, so they qualify every name.
 -- The steps are blocks, because the caller would need a grant on each function, which the dump of an older extension lacks.
 --
 -- Only the handler's transaction has the default isolation level. Above READ COMMITTED, concurrent claims and check-ins would fail.
@@ -14491,6 +14508,7 @@ BEGIN
   IF cancellation IS NOT NULL THEN
     RAISE query_canceled USING MESSAGE = cancellation;
   END IF;
+  COMMIT;  -- ends the local settings, which a calling procedure would otherwise keep
 END $$;
 COMMENT ON PROCEDURE @alkstore@.run_jobs(text, text, double precision, boolean, text) IS
 'Runs the jobs of `queue` and its tenants inside PostgreSQL, one at a time. The handler''s changes commit with the ack. An
@@ -14551,6 +14569,7 @@ BEGIN
     SET TRANSACTION ISOLATION LEVEL READ COMMITTED;
     names := CASE WHEN more THEN names[2:] || name ELSE names[2:] END;
   END LOOP;
+  COMMIT;  -- ends the local settings, which a calling procedure would otherwise keep
 END $$;
 COMMENT ON PROCEDURE @alkstore@.sweep_all() IS
 'Repeats `sweep_expired` on every queue and outbox, with their tenants, until nothing is left to sweep. The caller needs

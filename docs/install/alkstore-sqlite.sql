@@ -3773,9 +3773,7 @@ CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key_2 (
   tenant   TEXT
 );
 CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_name ON __alkstore_idempotency_key_2 (suffix, queue, key);
-CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idempotency_key_2 (prune_at);
--- For alkstore_idempotency_keys. The tenant is a column, because Rails and Alembic cannot read an index on an expression.
-CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (key, tenant);
+-- upgrades/0.26.0.sql creates the other two indexes.
 
 CREATE TABLE IF NOT EXISTS __alkstore_enqueued_once (id INTEGER PRIMARY KEY, job_id INTEGER, added INTEGER);
 
@@ -7794,6 +7792,7 @@ FROM (
 -- - `errors` groups those by the first line of their error. Of more than 10,000, a hash of the ID selects about 10,000.
 --   The hash is below the prime 2147483647. It is quadratic, so that evenly spaced IDs get unrelated values.
 -- - `dead` merges the errors of each group. Finding a job's group is slow, so it is done for only one job of each row of `errors`.
+-- - `needs_children` has the queues in which a dead parent would run without its children, if only that queue were revived.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_dead_jobs(severity, finding, subject, since, detail, remedy) AS
 WITH
 counts AS MATERIALIZED (
@@ -7817,14 +7816,21 @@ dead AS MATERIALIZED (
   SELECT base, total, min(substr(line, 1, 100)) AS error, max(substr(line, 1, 100)) AS other_error, sum(jobs) AS jobs
   FROM errors
   GROUP BY base, (SELECT g.error_group FROM __alkstore_jobs_by_error g WHERE g.job_id = errors.job_id)
+),
+needs_children AS (
+  SELECT substr(parent.queue, 1, instr(parent.queue || '/tenant=', '/tenant=') - 1) AS base
+  FROM __alkstore_child child CROSS JOIN __alkstore_dead_job USING (id) CROSS JOIN __alkstore_dead_job parent ON parent.id = parent_id
+  WHERE outcome = 'dead' AND instr(child.queue || '/tenant=', base || '/tenant=') <> 1
 )
 SELECT
   'warning', 'dead letters', base, NULL,
   total || iif(total = 1, ' dead job,', ' dead jobs, ' || iif(sum(jobs) < total, 'about ', '') || (max(jobs) * total / sum(jobs)))
     || iif(error = other_error, ' with the error: ', ' with an error like: ') || error,
   'SELECT job_id, substr(last_error, 1, instr(last_error || char(10), char(10)) - 1) AS error '
-    || 'FROM alkstore_dead_job_details WHERE queue = %quoted;  -- to retry them (or use alkstore_discard to delete them): '
-    || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;'
+    || 'FROM alkstore_dead_job_details WHERE queue = %quoted;' || iif(base IN needs_children,
+      '  -- some have dead children in other queues; retry those first, or all dead jobs together:  alkstore revive --all-queues --all',
+      '  -- to retry them (or use alkstore_discard to delete them): '
+        || 'INSERT INTO alkstore_revive(queue, job_id) SELECT full_queue, job_id FROM alkstore_dead_job_details WHERE queue = %quoted;')
 FROM dead GROUP BY base
 UNION ALL
 SELECT
@@ -8019,7 +8025,8 @@ CREATE VIEW IF NOT EXISTS __alkstore_doctor_failing AS
 WITH sample AS MATERIALIZED (
   SELECT
     base, id, failures, total, substr(retry_error, 1, min(100, instr(retry_error || char(10), char(10)) - 1)) AS error,
-    substr(queue, length(base || '/tenant=') + 1) AS tenant,
+    -- One tenant can fill a sample although the others fail too.
+    iif(total <= 1000 OR is_one_queue, substr(queue, length(base || '/tenant=') + 1), '') AS tenant,
     ifnull((
       SELECT substr(task, 1, 200) FROM (
         SELECT CASE WHEN json_valid(body) AND json_type(body, '$.task') = 'text' THEN json_extract(body, '$.task') END AS task
@@ -8028,11 +8035,12 @@ WITH sample AS MATERIALIZED (
   FROM (
     SELECT
       *, count(*) OVER (PARTITION BY base) AS total,
+      min(name) OVER (PARTITION BY base) = max(name) OVER (PARTITION BY base) AS is_one_queue,
       row_number() OVER (PARTITION BY base, failures <= 5 ORDER BY failures DESC, id DESC) AS place
     FROM (
       SELECT
         iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)) AS base,
-        id, attempts - released - (worker_id IS NOT NULL) AS failures
+        queue AS name, id, attempts - released - (worker_id IS NOT NULL) AS failures
       FROM __alkstore_job_2
       WHERE attempts AND (attempts > 1 OR worker_id IS NULL) AND failures > 0 AND (retry_error IS NOT NULL OR NOT lapsed)))
   CROSS JOIN __alkstore_job_2 j USING (id) WHERE place <= 1000
@@ -8420,9 +8428,11 @@ DROP TABLE main.__alkstore_old_parent;
 -- Changes: copies __alkstore_idempotency_key to __alkstore_idempotency_key_2, and drops it. The steps are the same as in 0.2.0.sql.
 CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (suffix, queue, key, job_id, prune_at);
 
--- OR IGNORE, because a caller may have committed a failed upgrade.
+-- OR IGNORE, because a caller may have committed a failed upgrade. The rows are sorted, so that they are appended to the unique index.
+-- The plus sign rules out the old index, through which each row would be a random read.
 INSERT OR IGNORE INTO __alkstore_idempotency_key_2 (suffix, tenant, queue, key, job_id, prune_at)
-SELECT suffix, substr(nullif(suffix, ''), length('/tenant=') + 1), queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key;
+SELECT suffix, substr(nullif(suffix, ''), length('/tenant=') + 1), queue, key, job_id, prune_at FROM main.__alkstore_idempotency_key
+ORDER BY +suffix, queue, key;
 
 -- If the copy failed, the recorded error makes core/upgraded.sql roll back the DROP.
 SAVEPOINT alkstore;
@@ -8432,6 +8442,11 @@ WHERE EXISTS (
   SELECT 1 FROM main.__alkstore_idempotency_key o WHERE NOT EXISTS (
     SELECT 1 FROM main.__alkstore_idempotency_key_2 n WHERE n.suffix = o.suffix AND n.queue = o.queue AND n.key = o.key));
 DROP TABLE main.__alkstore_idempotency_key;
+
+-- These follow the copy, which would otherwise write a page of each for every key.
+CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idempotency_key_2 (prune_at);
+-- For alkstore_idempotency_keys. The tenant is a column, because Rails and Alembic cannot read an index on an expression.
+CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (key, tenant);
 
 
 -- Repairs, the version number and the final check

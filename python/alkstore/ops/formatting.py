@@ -31,6 +31,7 @@ class Column(NamedTuple):
     title: str
     right: bool = False
     truncate: Callable[[str, int], str] | None = None  # shortens a cell; None means never
+    is_minor: bool = False  # it is truncated as far as possible before any other column
 
 
 def status_word(name: str) -> str:
@@ -70,6 +71,10 @@ def table(columns: Sequence[Column], rows: Sequence[Sequence[str]], width: int) 
     cells = [[column.title for column in columns], *([printable(t) for t in row] for row in rows)]
     widths = [max(map(_width, column)) for column in zip(*cells, strict=True)]
     available = width - len(_GAP) * (len(columns) - 1)
+    for i, column in enumerate(columns):
+        if column.is_minor:
+            others = sum(widths) - widths[i]
+            widths[i] = min(widths[i], max(available - others, _MIN_COLUMN_WIDTH))
     available -= sum(w for w, column in zip(widths, columns, strict=True) if not column.truncate)
     # Narrow columns go first, so that the space they do not need is shared among the wider ones.
     truncatable = sorted(

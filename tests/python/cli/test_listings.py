@@ -234,6 +234,14 @@ def test_jobs_as_json(command: Command, store: alkstore.Store, clock: Clock) -> 
     }
 
 
+def test_a_narrow_table_prefers_the_error_to_the_payload(command, store, clock):
+    error = "ConnectionError: no route to mail.example.com"
+    store.queue("emails").enqueue("x" * 100)
+    store.queue("emails").claim_one("w").fail(error)
+    line = command("dead", "emails")[1].splitlines()[1]
+    assert (len(line), error in line) == (80, True)
+
+
 def test_dead_jobs_newest_first(command: Command, store: alkstore.Store, clock: Clock) -> None:
     emails = store.queue("emails")
     emails.enqueue_batch([{"to": 1}, {"to": 2}, {"to": 3}])
