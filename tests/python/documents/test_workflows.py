@@ -38,6 +38,25 @@ def test_each_parent_runs_after_its_children(page: ModuleType, store: Store) -> 
     assert (last.state, last.batch.succeeded, last.batch.total) == ("succeeded", 200, 200)
 
 
+@pytest.mark.parametrize("has_live_child", [True, False])
+def test_a_batch_that_is_cancelled_for_good_leaves_nothing_to_revive(target, store, has_live_child):
+    with loaded(PAGE + " grant_operator", target) as page:
+        finish, row = (task.using(tenant="acme") for task in (page.finish, page.import_row))
+        unrelated = row.enqueue(0)
+        nested = finish.after([row.prepare(1)]).prepare(1)
+        job_id = finish.after([nested, row.prepare(2), row.using(priority=-1).prepare(3)]).enqueue(
+            2
+        )
+        parents, rows = store.queue(finish.queue), store.queue(row.queue)
+        for job in rows.claim_batch("w", 3 if has_live_child else 4):
+            job.fail("no")
+        while job := parents.claim_one("w"):
+            job.fail("a child is dead")
+        page.cancel_for_good(finish.queue, job_id)
+    assert [job.id for job in parents.dead_jobs() + rows.dead_jobs()] == [unrelated]
+    assert (parents.get_job(job_id), rows.claim_one("w")) == (None, None)
+
+
 def test_the_counts_survive_json(page: ModuleType) -> None:
     counts = {"remaining": 200, "dead": 0, "cancelled": 0, "total": 200, "succeeded": 0}
     for text in (
