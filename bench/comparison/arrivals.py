@@ -38,7 +38,6 @@ def application(site: Site, commit_times: list[float]) -> Iterator[None]:
     def write() -> None:
         with site.database.connect(site.name) as connection:
             connection.execute("PRAGMA synchronous = NORMAL")
-            connection.execute("CREATE TABLE visits (at REAL)")
             for at in commit_times:
                 if aborted.wait(at - time.monotonic()):
                     return
@@ -63,6 +62,10 @@ def latencies(deployment: Deployment, start: float) -> dict[Metric, float]:
 
 def measure(sites: Sequence[Site], load: Load) -> dict[Peer, dict[Metric, float]]:
     """Put the load on all these sites at the same time."""
+    for site in sites if load.commits else ():
+        # A later change would make each of the workers' connections parse the schema again.
+        with site.database.connect(site.name) as connection:
+            connection.execute("CREATE TABLE visits (at REAL)")
     with ExitStack() as stack:
         deployments = {site.peer: Deployment(site, stack, load.workers) for site in sites}
         for each in deployments.values():
