@@ -3,7 +3,7 @@
 Code blocks are checked by their language:
 
 - `console`: commands after `$`, and the output of psql and sqlite3 for the lines after a prompt
-- `python`: is saved as shop.py, for the commands that follow it
+- `python`: the last block is saved as shop.py, for the commands that follow it
 - `sh`: commands must succeed; those of make and pip are only looked up
 """
 
@@ -27,6 +27,7 @@ from tests.python.helpers.manual import (
     blocks,
     lines,
     run,
+    run_python,
     run_with_log,
     sessions,
 )
@@ -59,8 +60,8 @@ def test_the_console_examples_print_what_is_shown() -> None:
 
 def save_app(page: str, target: str) -> None:
     Path("app.db").unlink()  # both pages start without a database
-    [code] = blocks(page, "python")
-    assert f'App("app.db", max_attempts=20, inherit_tenant=True)  # or "{URL}"' in code
+    code = blocks(page, "python")[-1]
+    assert f')  # or "{URL}"' in code
     Path("shop.py").write_text(code.replace('"app.db"', repr(target)))
 
 
@@ -87,6 +88,11 @@ def test_the_readme_example_runs_a_task(
     assert "lacks the options" not in output
 
 
+def test_the_readmes_binding_example_acks_its_job(target, store):
+    run_python(blocks(README, "python")[0], target)
+    assert store.queue("receipts").next_due() is None
+
+
 def test_the_installed_extras_exist(page: str) -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
     extras = ",".join(re.findall(r"pip install .*\[(.*)\]", page)).split(",")
@@ -105,10 +111,12 @@ def test_the_quickstart_runs_a_task_and_revives_a_failed_job() -> None:
         assert store.queue("emails").get_job(2).condition == "ready"
 
 
-def test_the_readme_links_to_every_page() -> None:
-    linked = {ROOT / path for path in re.findall(r"\]\(([^)#]+\.md)", README)}
+def test_the_index_links_to_every_page() -> None:
+    index = ROOT / "docs/README.md"
+    paths = re.findall(r"\]\(([^)#]+\.md)", index.read_text())
+    linked = {(index.parent / path).resolve() for path in paths}
     contract = set(ROOT.glob("docs/contract/*.md"))  # docs/contract.md links to these
-    assert set(DOCUMENTS) - linked - contract == {ROOT / "README.md"}
+    assert set(DOCUMENTS) - linked - contract == {index}
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""The changelog lists every SQL change before 0.8.1, and the remedies in upgrades.md work."""
+"""The changelog lists every SQL change before 0.8.1, and the documented remedies work."""
 
 import re
 import sqlite3

@@ -10,7 +10,7 @@ import psycopg
 from tests.harness import releases
 from tests.releases.surface import sql
 
-# The releases whose SQL shapes are frozen. docs/operations/upgrades.md lists the earlier changes.
+# The releases whose SQL shapes are frozen. CHANGELOG.md lists the earlier changes.
 FROZEN = releases.releases()[releases.releases().index("0.8.1") :]
 
 
