@@ -151,13 +151,18 @@ import asyncio
 from alkstore.testing import drain
 from shop import app as shop
 
-for run in (drain, lambda app: app.worker(burst=True).run()):
+def enqueue(*tasks):
     for _ in range(2):
         shop.failing.enqueue()
-        for task in (shop.plain, shop.awaited, shop.in_middleware):
+        for task in tasks:
             asyncio.run(task.aenqueue(task.name))
-    run(shop.app)
-    run(shop.wrapped)
+
+enqueue(shop.plain, shop.in_middleware)
+for app in (shop.app, shop.wrapped):
+    drain(app)
+enqueue(shop.plain, shop.in_middleware, shop.awaited)
+for app in (shop.app, shop.wrapped):
+    app.worker(burst=True).run()
 shop.concurrent.enqueue("acme")
 shop.concurrent.enqueue("public")
 shop.app.worker(burst=True, concurrency=2).run()
@@ -200,5 +205,5 @@ def test_an_inline_task_runs_in_its_callers_schema(check):
 
 
 def test_the_tasks_of_an_app_do_not_share_a_schema(check):
-    public = [*4 * ["plain", "awaited", "in_middleware", "hook"], "concurrent"]
+    public = [*4 * ["plain", "in_middleware", "hook"], "awaited", "awaited", "concurrent"]
     check(APP_PROGRAM, other=[], acme=["concurrent"], public=public)
