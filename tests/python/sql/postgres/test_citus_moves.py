@@ -32,6 +32,8 @@ LATER = "advance_clock()"
 
 CLAIMED = f"job_id, attempt FROM {CLAIM}"
 ACCEPTED = "job_id FROM settle_batch('q', {}) WHERE result = 'accepted'"
+# Two calls that skip locked jobs can split them. With a row for each job, only the total matters.
+PER_JOB = "true FROM generate_series(1, {})"
 # The preparation, and the query that meets the move.
 CASES = {
     "enqueue": ([], "enqueue('q', '1') > 0"),
@@ -59,8 +61,11 @@ CASES = {
         [HISTORY, "set_limit('q', 2)", SERIAL],
         "job_id, attempt FROM claim_job('q', 101, 'w')",
     ),
-    "end_claims": ([JOBS, CLAIM], "end_claims('q', 'w')"),
-    "recover_claims": ([JOBS, CLAIM], "recover_claims('q', 'w', except_ids => '{101}')"),
+    "end_claims": ([JOBS, CLAIM], PER_JOB.format("end_claims('q', 'w')")),
+    "recover_claims": (
+        [JOBS, CLAIM],
+        PER_JOB.format("recover_claims('q', 'w', except_ids => '{101}')"),
+    ),
     "ack": ([HISTORY, JOBS, CLAIM], "ack('q', 101, 1)"),
     "claim_next": ([JOBS, "enqueue('q/tenant=a', '0')"], "job_id FROM claim_next('q', 'w')"),
     "ack_jobs": (
