@@ -39,6 +39,7 @@ log = logging.getLogger("alkstore")
 OUTAGE_FIRE_S = 1.0  # how often schedules are fired while a shard is down
 _CONFLICTS = ("55P03", "40001", "40P01")  # lock timeout, serialization failure and deadlock
 _LONGEST_GAP = timedelta(seconds=30)  # no maintained plan runs out in a shorter time
+_MOST_LOGGED = 10  # thousands of schedules can have the same missing time zone
 WRITING_S = 0.05  # other writers of a SQLite file get a turn after this time
 
 _without_transactions: WeakSet[Store] = WeakSet()
@@ -99,11 +100,16 @@ class Upkeep:
     def extend(self, runs_below: int, payload_prefix: str | None = None) -> None:
         """Fill the calendars that have few runs ahead."""
         found = in_pages(self._store, runs_below=runs_below, payload_prefix=payload_prefix)
+        unreadable = []
         for _, name, stored in found:
             if self._stop.is_set():
                 return
             if stored.declaration and stored.declaration.schedule:
                 self._change(extend, name, stored)
+            elif stored.declaration:
+                unreadable.append(f"{name} ({stored.spec})")
+        if unreadable:
+            _log_unreadable(unreadable)
 
     def follow_clock(self, payload_prefix: str | None = None) -> None:
         """Restart the schedules that advanced while the clock was far ahead."""
@@ -125,6 +131,17 @@ class Upkeep:
         if self._writing_s > WRITING_S:
             self._stop.wait(pause_after(calls, self._writing_s))
             self._writing_s = 0.0
+
+
+def _log_unreadable(schedules: list[str]) -> None:
+    names = ", ".join(schedules[:_MOST_LOGGED])
+    if len(schedules) > _MOST_LOGGED:
+        names += f" and {len(schedules) - _MOST_LOGGED} more"
+    log.warning(
+        "cannot plan further runs of schedule %s: this process lacks the time zone or cronsim; "
+        "run pip install --upgrade cronsim tzdata",
+        names,
+    )
 
 
 def extend(store: Store, name: str, seen: StoredSchedule) -> None:

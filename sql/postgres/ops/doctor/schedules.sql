@@ -23,6 +23,7 @@ found AS (
     CASE d.runs_ahead WHEN 0 THEN 'critical' ELSE 'warning' END, 'calendar ending', d.name, NULL,
     CASE d.runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || d.runs_ahead || ' runs are planned' END,
     'SELECT * FROM %1$s.planned_runs WHERE name = %2$s;  -- add runs with extend_calendar or, for a periodic task, start its worker'
+      || '; if one is running, check its log for a missing time zone (pip install tzdata)'
   -- schedule_details counts with a subquery, whose estimated cost for thousands of calendars would trigger JIT compilation.
   FROM (
     SELECT s.name, coalesce(p.runs, 0) AS runs_ahead

@@ -23,7 +23,7 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
     iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
     CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
     'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker'
+      || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)'
   FROM alkstore_schedule_details WHERE runs_ahead < 32
   UNION ALL
   SELECT

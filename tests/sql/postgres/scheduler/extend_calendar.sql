@@ -96,7 +96,7 @@ SELECT pg_temp.verdict('[doctor] calendar ending: a warning below 32 runs ahead,
 SELECT pg_temp.fresh();
 SELECT alkstore.set_schedule('it''s', 'c', 'q', '1', run_times => '{}');
 SELECT pg_temp.expect($$SELECT remedy FROM alkstore.doctor WHERE finding = 'calendar ending'$$,
-  $$SELECT * FROM alkstore.planned_runs WHERE name = 'it''s';  -- add runs with extend_calendar or, for a periodic task, start its worker$$);
+  $$SELECT * FROM alkstore.planned_runs WHERE name = 'it''s';  -- add runs with extend_calendar or, for a periodic task, start its worker; if one is running, check its log for a missing time zone (pip install tzdata)$$);
 SELECT pg_temp.verdict('[doctor] calendar ending: the remedy quotes the schedule name');
 
 SELECT * FROM finish();

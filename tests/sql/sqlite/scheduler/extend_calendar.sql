@@ -140,4 +140,4 @@ SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'calendar 
 -- [doctor] calendar ending: the remedy quotes the schedule name
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times) VALUES ('it''s', 'c', 'q', '1', '[]');
 SELECT remedy FROM alkstore_doctor WHERE finding = 'calendar ending';
---> SELECT * FROM alkstore_planned_runs WHERE name = 'it''s';  -- add runs with alkstore_extend_calendar or, for a periodic task, start its worker
+--> SELECT * FROM alkstore_planned_runs WHERE name = 'it''s';  -- add runs with alkstore_extend_calendar or, for a periodic task, start its worker; if one is running, check its log for a missing time zone (pip install tzdata)
