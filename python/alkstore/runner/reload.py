@@ -26,6 +26,7 @@ from ..errors import AlkstoreError
 from ..stop import StopToken
 from .logs import log_to_stderr
 from .options import Options
+from .output import protect_output
 
 if sys.platform == "win32":
     import msvcrt
@@ -44,6 +45,7 @@ def supervise(stop: StopToken, options: Options) -> None:
         next(changes, None)  # start watching first, so that no change is missed
     except OSError as error:  # such as the system's limit on watched directories
         raise AlkstoreError(f"--reload cannot watch the current directory: {error}") from None
+    protect_output()
     log_to_stderr(log, options.log_level)
     log.info("watching the Python files under %s", os.getcwd())
     while not stop.is_set():
