@@ -43,6 +43,7 @@ DRAINING = "draining"  # Once this file exists, the clients exit and every task 
 ROLLED_OUT = "rolled-out"  # A worker that starts while this file exists has the new version.
 # Only the new version can run these tasks' jobs, whose tokens start with the task's name.
 NEW_TASKS: dict[str, dict[str, Any]] = {"added": {}, "changed": {"extra": True}}  # with kwargs
+ONCE = "once"  # The task with at_most_once. The tokens of its jobs start with this name.
 TICK = "tick"  # The periodic task's name, which is also the token of all its jobs.
 DECLARED_SCHEDULE = f"torture:{TICK}"
 DJANGO_SCHEDULE = f"django:{TICK}"  # The audit knows it as DECLARED_SCHEDULE too.
@@ -73,7 +74,7 @@ class Api:
     """The calls that differ between an App and Django, which has a subclass."""
 
     def task(self, name: str, tx: Any = None, **options: Any) -> Any:
-        task: Any = {"sync": sync_task, "async": async_task, TICK: tick}.get(name)
+        task: Any = {"sync": sync_task, "async": async_task, ONCE: once, TICK: tick}.get(name)
         task = task or getattr(import_module("tests.torture.app_versions"), name)
         return task.using(tx=tx, **options)
 
@@ -99,6 +100,8 @@ class Plan(NamedTuple):
 
     def task(self, api: Api, tx: Any = None) -> Any:
         name = new_task_of(self.token) or ("async" if self.is_async else "sync")
+        if self.token.startswith(ONCE):
+            name = ONCE
         task = api.task(name, tx, **self.options)
         return task.after(child.prepare(api) for child in self.children) if self.children else task
 
@@ -127,6 +130,8 @@ class Planner:
         }
         token = f"{self.actor}-{next(self.numbers)}"
         options = {name: value for name, value in (defaults | options).items() if value is not None}
+        if options["max_attempts"] == 1 and self.rng.random() < 0.5:
+            token = f"{ONCE}-{token}"
         return Plan(token, self.rng.random() < 0.5, options, [])
 
     def tree(self, depth: int) -> Plan:
@@ -282,6 +287,11 @@ def sync_task(token: str) -> int | None:
 @app.task(name="async", queue="paced", keep_result=True, **TASK_OPTIONS)
 async def async_task(token: str) -> int | None:
     return await run_async(Api(), token)
+
+
+@app.task(name=ONCE, queue="open", keep_result=True, at_most_once=True, **TASK_OPTIONS)
+def once(token: str) -> int | None:
+    return run_sync(Api(), token)
 
 
 @app.task(name=TICK, queue="slots", schedule="@every 1s", overlap=False, **TASK_OPTIONS)

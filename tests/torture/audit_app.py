@@ -62,6 +62,7 @@ REQUIRED = (
 EXPECTED_ERROR = re.compile(
     r"planned |expired|max attempts exceeded|the handler's process was killed by SIGKILL"
     rf"|the claim had expired when|{audit_app_stops.TIMED_OUT}"
+    r"|the handler .* at shutdown; its work may be half done"
     r"|(alkstore\.[\w.]*)?(Busy|Unavailable)\b"
 )
 

@@ -1,4 +1,4 @@
-"""The App round's checks of time limits, the cleanup of stopped tasks, and the memory limit."""
+"""The App round's checks of time limits, cleanups, the memory limit and at_most_once."""
 
 from __future__ import annotations
 
@@ -8,8 +8,9 @@ from collections import Counter
 from collections.abc import Iterator
 
 from tests.torture.app_history import AppHistory, Job, token_in
+from tests.torture.app_tasks import ONCE
 
-REQUIRED = ("sync cleanups", "async cleanups", "processes that grew")
+REQUIRED = ("sync cleanups", "async cleanups", "processes that grew", "runs with at_most_once")
 TIMED_OUT = r"(TimeoutError: )?the handler took longer than"
 
 
@@ -52,8 +53,19 @@ def check_memory(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
             yield f"{call.actor} started job {call.arguments['id']} above the memory limit"
 
 
+def check_at_most_once(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """Such a job starts once, and once more for each snooze and revive."""
+    for job in history.jobs.values():
+        if job.token and job.token.startswith(ONCE):
+            runs = job.named("run")
+            stats["runs with at_most_once"] += len(runs)
+            snoozes = [run for run in runs if run.result == "snooze"]
+            if len(runs) > len(job.logged("added")) + len(snoozes):
+                yield f"{job} has at_most_once, but started {len(runs)} times"
+
+
 def timed_out(job: Job) -> set[int]:
     return {record.attempt for record in job.records if re.match(TIMED_OUT, record.error or "")}
 
 
-CHECKS = (check_time_limits, check_cleanups, check_memory)
+CHECKS = (check_time_limits, check_cleanups, check_memory, check_at_most_once)

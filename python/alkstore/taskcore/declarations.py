@@ -86,12 +86,14 @@ def exception_classes(retry_on: Any) -> tuple[type[BaseException], ...] | None:
     return classes
 
 
-def check_keep_result(keep_result: object) -> bool | None:
-    if not isinstance(keep_result, bool | None):
+def single_attempt(task: str, max_attempts: object) -> int:
+    """Return the `max_attempts` of a task with `at_most_once`, and refuse any other value."""
+    if max_attempts not in (None, 1):
         raise InvalidOption(
-            f"invalid_option: keep_result must be True or False, not {short_repr(keep_result)}"
+            f"invalid_option: task {task!r} has at_most_once=True, so it cannot have "
+            f"max_attempts={short_repr(max_attempts)}: remove one of them"
         )
-    return keep_result
+    return 1
 
 
 def check_inherit_tenant(inherit_tenant: object) -> bool | None:

@@ -6,6 +6,7 @@ import asyncio
 import json
 import logging
 import os
+import signal
 import sys
 import threading
 import time
@@ -36,10 +37,10 @@ from django.db import connection
 from django.test import override_settings
 from django_tasks import signals, task
 
-from alkstore import Fail, Retry
+from alkstore import Fail, Retry, StopToken, Worker
 from alkstore.consume import maintenance
 from alkstore.django import framework, store
-from alkstore.django.tasks import current_job, on_dead, task_options
+from alkstore.django.tasks import current_job, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
 
 entered = ContextVar("entered", default=())
@@ -153,6 +154,16 @@ async def async_work(kind):
     record("inside", *entered.get())
 
 
+@task_options(name="once", at_most_once=True)
+@task
+def once(kind):
+    record("ran", kind)
+    if kind == "raises":
+        raise Retry(delay_s=0)
+    os.kill(int(os.environ["WORKER_PID"]), signal.SIGTERM)
+    time.sleep(600)
+
+
 def decorator(finish):
     def decorate(function):
         @wraps(function)
@@ -236,6 +247,24 @@ def stops():
     if "--processes" in sys.argv:
         work.enqueue("crashes")
     run_worker()
+
+
+def at_most_once(work=run_worker):
+    os.environ["WORKER_PID"] = str(os.getpid())
+    queue = store.queue("default", max_attempts=3)
+    for kind in ("crashed", "raises", "interrupted"):
+        queue.enqueue({"task": "once", "args": [kind]})
+    queue.claim_one("killed worker")
+    store._execute(lambda: store._calls.end_claims("default", "killed worker"))
+    work()
+    for job in queue.dead_jobs():
+        record("dead", *job.payload["args"], str(job.attempts - job.released))
+
+
+def at_most_once_in_own_worker():
+    options = {"processes": 1} if "--processes" in sys.argv else {}
+    stop = StopToken.on_signals()
+    at_most_once(Worker(store, {"default": run}, stop=stop, drain_s=0, **options).run)
 
 
 def deaths():

@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 import alkstore
+from tests.python.helpers import once_handlers, process_handlers
 
 
 @pytest.fixture
@@ -14,6 +15,15 @@ def local(tmp_path, sqlite_template):
     path = shutil.copyfile(sqlite_template, tmp_path / "local.db")
     with alkstore.open(path, synchronous="normal") as store:
         yield store
+
+
+@pytest.fixture(params=once_handlers.EXECUTORS)
+def executor(request, tmp_path, monkeypatch):
+    """A handler of `once_handlers`, and the worker's options, for each way of running it."""
+    monkeypatch.setenv(process_handlers.FOLDER_VARIABLE, str(tmp_path))
+    once_handlers.may_return.clear()
+    yield once_handlers.EXECUTORS[request.param]
+    once_handlers.may_return.set()
 
 
 @pytest.fixture(params=["asyncio", "uvloop"])

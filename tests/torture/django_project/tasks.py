@@ -11,6 +11,7 @@ from alkstore.django import store
 from alkstore.django.tasks import acontinue_with, continue_with, on_dead, task_options
 from tests.torture.app_tasks import (
     DECLARED_SCHEDULE,
+    ONCE,
     TASK_OPTIONS,
     TICK,
     Api,
@@ -47,6 +48,12 @@ def sync_task(token: str) -> int | None:
 @task(queue_name="paced")
 async def async_task(token: str) -> int | None:
     return await run_async(DjangoApi(), token)
+
+
+@task_options(name=ONCE, at_most_once=True, **TASK_OPTIONS)
+@task(queue_name="open")
+def once(token: str) -> int | None:
+    return run_sync(DjangoApi(), token)
 
 
 @task_options(name=TICK, schedule="@every 1s", overlap=False, **TASK_OPTIONS)

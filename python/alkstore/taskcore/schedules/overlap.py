@@ -9,7 +9,7 @@ from collections.abc import Mapping
 from typing import Any
 from zlib import crc32
 
-from ...calls.arguments import short_repr
+from ...calls.arguments import flag
 from ...calls.reserved import OVERLAP_PREFIX
 from ...errors import InvalidOption
 
@@ -27,11 +27,7 @@ _REMEDIES = {
 
 def allows_overlap(overlap: object) -> bool:
     """Validate a task's `overlap`."""
-    if not isinstance(overlap, bool | None):
-        raise InvalidOption(
-            f"invalid_option: overlap must be True or False, not {short_repr(overlap)}"
-        )
-    return overlap is not False
+    return flag("overlap", overlap) is not False
 
 
 def with_serial_key(task: str, options: Mapping[str, Any]) -> dict[str, Any]:

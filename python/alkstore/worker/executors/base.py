@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import sqlite3
 import sys
@@ -26,14 +25,14 @@ from ..outcomes import (
     Snooze,
     is_final_error,
     outcome_of,
+    outcome_of_interruption,
     outcome_of_lost_claim,
+    outcome_of_own_error,
     outcome_of_return,
     outcome_without_lifespan,
 )
 from ..state import STUCK_S as STUCK_S
 from ..state import Caller, Settings, Shutdown
-
-log = logging.getLogger("alkstore")
 
 SIGNAL_DELAY_S = 1.0  # how much later than its descendants the worker may notice a signal
 # The return codes after SIGHUP, SIGINT and SIGTERM, directly and as a shell reports them.
@@ -44,8 +43,8 @@ _SIGNAL_CODES = (-1, -2, -15, 129, 130, 143, 0xC000013A)
 class Executor(ABC):
     """Runs handlers, and reports exactly one `Outcome` for each job through a callback.
 
-    The callback may be called from any thread. An outcome holds the error as text, so an executor
-    does not have to run the handler in this process.
+    The callback may be called from any thread, and never raises. An outcome holds the error as
+    text, so an executor does not have to run the handler in this process.
 
     An executor does not claim, send heartbeats, ack, or limit concurrency. If it can interrupt a
     handler, it enforces the route's `timeout_s`. `TimeLimits` deals with handlers that run on.
@@ -133,20 +132,23 @@ class InProcessExecutor(Executor):
         claimed.returned_at = time.monotonic()
         if os.getpid() != self._pid:
             exit_forked_child(claimed, error)
-        if error is None:
-            outcome = outcome_of_return(claimed)
-        elif cancelled and claimed.lost:
-            outcome = outcome_of_lost_claim(claimed)
-        elif cancelled and self._shutdown.is_requested():
-            outcome = released_at_shutdown(claimed)
-        elif self._shutdown.lifespan.has_ended_early():
-            outcome = outcome_without_lifespan(claimed, error)
-        elif is_from_signal(error) and self._start_waiting_for_signal(claimed, error):
-            return
-        else:
-            outcome = outcome_of(claimed, error, self._settings.tracebacks, awaits_reply=True)
-            if outcome.pending_log and holds_transaction(error):
-                outcome.flush_log()  # the reply would wait for that transaction
+        try:
+            if error is None:
+                outcome = outcome_of_return(claimed)
+            elif cancelled and claimed.lost:
+                outcome = outcome_of_lost_claim(claimed)
+            elif cancelled and self._shutdown.is_requested():
+                outcome = cancelled_at_shutdown(claimed)
+            elif self._shutdown.lifespan.has_ended_early():
+                outcome = outcome_without_lifespan(claimed, error)
+            elif is_from_signal(error) and self._start_waiting_for_signal(claimed, error):
+                return
+            else:
+                outcome = outcome_of(claimed, error, self._settings.tracebacks, awaits_reply=True)
+                if outcome.pending_log and holds_transaction(error):
+                    outcome.flush_log()  # the reply would wait for that transaction
+        except BaseException as own_error:  # without an outcome, the job would keep its slot
+            outcome = outcome_of_own_error(claimed, own_error)
         collector.is_needed = True
         self._on_outcome(outcome)
 
@@ -154,10 +156,14 @@ class InProcessExecutor(Executor):
         """Release the job if the worker gets the signal too. Waiting must not block a loop."""
 
         def report() -> None:
-            if self._shutdown.is_requested() or self._shutdown.stop.wait(SIGNAL_DELAY_S):
-                self._on_outcome(released_at_shutdown(claimed))
-            else:
-                self._on_outcome(outcome_of(claimed, error, self._settings.tracebacks))
+            try:
+                if self._shutdown.is_requested() or self._shutdown.stop.wait(SIGNAL_DELAY_S):
+                    outcome = cancelled_at_shutdown(claimed)
+                else:
+                    outcome = outcome_of(claimed, error, self._settings.tracebacks)
+            except BaseException as own_error:
+                outcome = outcome_of_own_error(claimed, own_error)
+            self._on_outcome(outcome)
 
         with suppress(RuntimeError):  # the system refused another thread
             threading.Thread(target=report, name="signal", daemon=True).start()
@@ -193,9 +199,8 @@ def holds_transaction(error: BaseException) -> bool:
     return False
 
 
-def released_at_shutdown(claimed: ClaimedJob) -> Outcome:
-    log.warning("%s: the handler was cancelled at shutdown; releasing the job", claimed)
-    return Outcome(claimed, "release")
+def cancelled_at_shutdown(claimed: ClaimedJob) -> Outcome:
+    return outcome_of_interruption(claimed, "the handler was cancelled at shutdown")
 
 
 def exit_forked_child(claimed: ClaimedJob, error: BaseException | None) -> NoReturn:
