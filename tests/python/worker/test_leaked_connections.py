@@ -58,6 +58,16 @@ def test_an_idle_child_collects_nothing_while_the_file_is_not_locked(sqlite_path
     assert collections == []
 
 
+@pytest.mark.parametrize(("has_generations", "expected"), [(True, [1, 1, 2]), (False, [2])])
+def test_short_waits_collect_only_if_python_has_generations(
+    collections, monkeypatch, has_generations, expected
+):
+    monkeypatch.setattr("alkstore.engines.sqlite.leaks._HAS_GENERATIONS", has_generations)
+    for is_full in (False, False, True, True):
+        collector.collect(is_full)
+    assert collections == expected
+
+
 def test_a_disabled_collector_is_reported_instead_of_run(collections, monkeypatch, caplog):
     monkeypatch.setattr(gc, "isenabled", lambda: False)
     collector.collect(is_full=False)

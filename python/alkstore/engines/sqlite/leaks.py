@@ -8,6 +8,7 @@ collection cannot affect a connection that is still in use.
 from __future__ import annotations
 
 import gc
+import sys
 from contextlib import closing
 from time import monotonic
 
@@ -18,6 +19,8 @@ from .connections import connected
 WAIT_S = 0.25  # shorter waits for the lock are ordinary contention
 LONG_WAIT_S = 2.0  # justifies a full collection, which can take as long in a large heap
 _PAUSE_FACTOR, _MAX_PAUSE_S = 50, 10.0  # limit the share of time that full collections take
+# In a free-threaded build, every collection is a full one, and stops all threads.
+_HAS_GENERATIONS = "free-threading" not in sys.version
 
 _log_throttled = LogThrottle()
 
@@ -33,7 +36,7 @@ class Collector:
         if not self.is_needed:
             return
         if not is_full or (started_at := monotonic()) < self._due_at:
-            if gc.isenabled():
+            if gc.isenabled() and _HAS_GENERATIONS:
                 gc.collect(1)  # the connection is usually among the young objects
             return
         self.is_needed = False
