@@ -10,7 +10,7 @@ from __future__ import annotations
 import asyncio
 import os
 from collections.abc import AsyncIterator, Callable, Generator
-from concurrent.futures import Executor, ThreadPoolExecutor
+from concurrent.futures import Executor
 from contextlib import (
     AbstractAsyncContextManager,
     AbstractContextManager,
@@ -23,7 +23,13 @@ from .calls import Call, Operation
 from .calls.arguments import Duration
 from .calls.known import remember
 from .calls.transaction import AsyncTransaction, AsyncTx, Transaction
-from .engines.async_bridge import DedicatedThread, enter_in_thread, run_in_thread, run_until_stopped
+from .engines.async_bridge import (
+    DedicatedThread,
+    ThreadPool,
+    enter_in_thread,
+    run_in_thread,
+    run_until_stopped,
+)
 from .engines.forgotten_tx import checked, in_block
 from .engines.interface import Engine
 from .errors import StoreClosed
@@ -154,7 +160,7 @@ class AsyncStore(StoreCalls[AsyncTx]):
     @property
     def _threads(self) -> Executor:
         if os.getpid() not in self._executors:
-            self._executors[os.getpid()] = ThreadPoolExecutor(self._thread_count, "alkstore")
+            self._executors[os.getpid()] = ThreadPool(self._thread_count, "alkstore")
         return self._executors[os.getpid()]
 
     @property

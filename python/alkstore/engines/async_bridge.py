@@ -4,16 +4,22 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
-from concurrent.futures import Executor, Future
+from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextlib import AbstractContextManager, asynccontextmanager, suppress
+from functools import partial
 from queue import SimpleQueue
-from threading import Thread, get_ident
+from threading import Lock, Thread, get_ident
 from typing import Any, TypeVar
 
-from ..errors import AlkstoreError, StoreClosed
+from ..errors import AlkstoreError, Busy, StoreClosed
 from ..stop import UntilStopped
 
 T = TypeVar("T")
+
+_NO_THREAD = (
+    "can't start new thread, so the call did not run: use fewer threads, or raise the system's "
+    "limit (ulimit -u, or the container's PID or memory limit)"
+)
 
 
 async def run_until_stopped(until_stopped: UntilStopped[T]) -> T:
@@ -48,7 +54,12 @@ async def run_in_thread(
         future = thread.submit(function, *args)
     except RuntimeError as error:
         raise StoreClosed("the store is closed") from error
-    loop_thread_id = get_ident()
+    loop, loop_thread_id = asyncio.get_running_loop(), get_ident()
+    finished = asyncio.Event()  # cheaper than asyncio.wrap_future()
+
+    def wake(_: Future[T]) -> None:
+        if not loop.is_closed():
+            loop.call_soon_threadsafe(finished.set)
 
     def undo_result(done: Future[T]) -> None:
         if undo is not None and not done.cancelled() and done.exception() is None:
@@ -60,14 +71,58 @@ async def run_in_thread(
                 else:
                     undo(done.result())
 
+    future.add_done_callback(wake)
     try:
-        return await asyncio.wrap_future(future)
+        await finished.wait()
     except asyncio.CancelledError:
-        if if_skipped is not None and future.cancel():
+        if future.cancel() and if_skipped is not None:
             with suppress(RuntimeError):  # the store may be closing
                 thread.submit(if_skipped)
         future.add_done_callback(undo_result)
         raise
+    return future.result()
+
+
+def _complete(future: Future[T], call: Callable[[], T]) -> None:
+    """Run a call unless its future was cancelled, and store the outcome there."""
+    if future.set_running_or_notify_cancel():
+        try:
+            future.set_result(call())
+        except BaseException as error:
+            future.set_exception(error)
+
+
+class ThreadPool(ThreadPoolExecutor):
+    """A pool that continues with the threads it has if the system refuses another.
+
+    ThreadPoolExecutor raises in that case, but keeps the call and runs it later. This pool raises
+    Busy only if it has no thread at all, and the call then never runs.
+    """
+
+    _has_thread = False
+
+    def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+        submitting = Lock()
+        replacement: Future[T] | None = None  # for the future that a failed submit() withholds
+
+        def run() -> Any:
+            with submitting:
+                if replacement is None:
+                    return function(*args, **kwargs)
+                return _complete(replacement, partial(function, *args, **kwargs))
+
+        with submitting:
+            try:
+                future = super().submit(run)
+            except RuntimeError as error:
+                if "new thread" not in str(error):  # the pool has been shut down
+                    raise
+                future = replacement = Future()
+                if not self._has_thread:
+                    future.cancel()
+                    raise Busy(_NO_THREAD) from error
+            self._has_thread = True
+        return future
 
 
 class DedicatedThread(Executor):
@@ -78,7 +133,10 @@ class DedicatedThread(Executor):
 
     def __init__(self) -> None:
         self._work: SimpleQueue[Callable[[], object] | None] = SimpleQueue()
-        Thread(target=self._run, name="alkstore", daemon=True).start()
+        try:
+            Thread(target=self._run, name="alkstore", daemon=True).start()
+        except RuntimeError as error:
+            raise Busy(_NO_THREAD) from error
 
     def _run(self) -> None:
         while work := self._work.get():
@@ -86,15 +144,7 @@ class DedicatedThread(Executor):
 
     def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future: Future[T] = Future()
-
-        def work() -> None:
-            if future.set_running_or_notify_cancel():
-                try:
-                    future.set_result(function(*args, **kwargs))
-                except BaseException as error:
-                    future.set_exception(error)
-
-        self._work.put(work)
+        self._work.put(partial(_complete, future, partial(function, *args, **kwargs)))
         return future
 
     def shutdown(self, wait: bool = True, *, cancel_futures: bool = False) -> None:
