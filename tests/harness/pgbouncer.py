@@ -51,11 +51,18 @@ def supports_prepared_statements() -> bool:
 
 class PgBouncer:
     def __init__(
-        self, server_port: int, pool_mode: str = "transaction", *, round_robin: bool = True
+        self,
+        server_port: int,
+        pool_mode: str = "transaction",
+        *,
+        round_robin: bool = True,
+        pool_size: int | None = None,
     ) -> None:
         self.server_port = server_port
         self.pool_mode = pool_mode
         self.round_robin = round_robin
+        # In session mode, each client holds a server connection until it disconnects.
+        self.pool_size = pool_size or (20 if pool_mode == "session" else 4)
 
     def url(self, database: str) -> str:
         return f"postgresql://postgres@127.0.0.1:{self.port}/{database}"
@@ -70,8 +77,7 @@ class PgBouncer:
             server_port=self.server_port,
             port=self.port,
             pool_mode=self.pool_mode,
-            # In session mode, each client holds a server connection until it disconnects.
-            pool_size=20 if self.pool_mode == "session" else 4,
+            pool_size=self.pool_size,
             round_robin=self.round_robin,
             folder=self._folder,
         )

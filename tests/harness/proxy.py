@@ -68,6 +68,7 @@ class Hook:
         self._pattern, self._for_reply, self._delay_s = pattern, reply, delay_s
         self._link: _Link | None = None
         self._disconnects = self._delivers = False
+        self._last_message = b""
         self._decided = threading.Event()
 
     def wait(self) -> Message:
@@ -95,6 +96,11 @@ class Hook:
         self._decided.set()
         return self
 
+    def end_session(self, code: str, text: str) -> Hook:
+        """Like `cut`, but first send the client a fatal error, as a pooler does."""
+        self._last_message = _fatal_error(code, text)
+        return self.cut()
+
     def disconnect_client(self) -> Hook:
         """Close only the client's side, so that a held request can still be delivered."""
         self._disconnects = True
@@ -117,6 +123,8 @@ class Hook:
         self.caught.set()
         self._decided.wait()
         time.sleep(self._delay_s)
+        if self._last_message:
+            link.client.sendall(self._last_message)
         return self._delivers
 
 
@@ -192,6 +200,7 @@ class Proxy:
         self._server = (host, port)
         self.latency_s, self.observer = latency_s, observer
         self.swallows = False
+        self.refusal = ""  # if set, every login fails with this message
         self.connections = 0  # number accepted so far
         self._forwarded_at = 0.0
         self._listener = socket.create_server(("127.0.0.1", 0))
@@ -285,6 +294,9 @@ class Proxy:
             for message in link.requests():
                 if self._drops(link):
                     continue
+                if self.refusal and message.data[0] == 0 and b"user\0" in message.data:
+                    link.client.sendall(_fatal_error("XX000", self.refusal))
+                    return link.cut()
                 if hook := self._hook_for(message):
                     if not hook._hold(message, link):
                         return link.cut()
@@ -330,6 +342,11 @@ class Proxy:
         self._forwarded_at = time.monotonic()
         if self.observer:
             self.observer(message)
+
+
+def _fatal_error(code: str, text: str) -> bytes:
+    fields = f"SFATAL\0C{code}\0M{text}\0\0".encode()
+    return b"E" + (len(fields) + 4).to_bytes(4) + fields
 
 
 def _shut_down(end: socket.socket, how: int = socket.SHUT_RDWR) -> None:
