@@ -181,7 +181,7 @@ def is_lost(raised: Exception, tx: object) -> bool:
     """True if a call on `tx` failed because its connection is lost, closed or cannot be opened."""
     if isinstance(raised, TypeError):  # an unsupported tx, whatever its state
         return False
-    return _reports_loss(raised) or _is_closed(tx)
+    return _reports_loss(raised) or is_closed(tx)
 
 
 def _reports_loss(raised: Exception) -> bool:
@@ -203,11 +203,11 @@ def _reports_loss(raised: Exception) -> bool:
     return from_libpq and not sqlstate(cause)
 
 
-def _is_closed(tx: Any) -> bool:
+def is_closed(tx: Any) -> bool:
     if isinstance(tx, Transaction):
-        return _is_closed(tx._connection)
+        return is_closed(tx._connection)
     if hasattr(tx, "closed_in_transaction"):  # Django
-        return bool(tx.closed_in_transaction or _is_closed(tx.connection))
+        return bool(tx.closed_in_transaction or is_closed(tx.connection))
     if hasattr(tx, "is_closed"):  # asyncpg
         with suppress(Exception):
             return bool(tx.is_closed())

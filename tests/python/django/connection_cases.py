@@ -1,6 +1,7 @@
 """The store on Django's connection. test_connection.py runs this in the example project."""
 
 from contextlib import suppress
+from select import select
 
 from django.db import Error, OperationalError, connection, transaction
 
@@ -45,6 +46,26 @@ def a_lost_connection_is_unavailable():
         assert isinstance(failure(), Error)
 
 
+def a_session_that_ends_in_a_transaction_is_unavailable():
+    if connection.vendor != "postgresql":
+        return
+    for statement in (
+        lambda: connection.cursor().execute("SELECT 1"),
+        lambda: connection.connection.execute("SELECT 1"),
+        lambda: None,  # the commit fails
+    ):
+        raised = None
+        try:
+            with store.transaction() as tx:
+                tx.connection.execute("SET LOCAL idle_in_transaction_session_timeout = 100")
+                select([tx.connection], [], [], 60)
+                statement()
+        except Unavailable as error:
+            raised = error
+        assert isinstance(raised, Error | connection.Database.Error)
+        assert failure() is None
+
+
 def the_exactly_once_loop_may_skip_events():
     orders, stop = store.stream("orders"), StopToken()
     orders.publish_batch(range(6))
@@ -63,6 +84,7 @@ def run():
     for case in (
         install_joins_an_open_transaction,
         a_lost_connection_is_unavailable,
+        a_session_that_ends_in_a_transaction_is_unavailable,
         the_exactly_once_loop_may_skip_events,
     ):
         print("case:", case.__name__, flush=True)

@@ -28,6 +28,9 @@ _RESPONSE_TIMEOUT_S = 30.0
 # How long the pool waits for the response to a ping. It can be short, because a false alarm only
 # costs a reconnect.
 PING_TIMEOUT_S = 1.0
+# A pooler whose pool is full accepts a login, and queues the first statement. A wait this long
+# suggests that.
+_QUEUED_S = 1.0
 # How long Ctrl-C waits for the cancel request to be accepted, and then for the statement to end.
 _CANCEL_TIMEOUT_S = 5.0
 # A wait wakes up this often to run signal handlers. A signal does not interrupt it on Windows, or
@@ -48,6 +51,9 @@ _DEFAULTS = {
 }
 
 T = TypeVar("T")
+# Called ten times a second while a new connection seems to be queued, with the seconds since it has
+# seemed so. Returns True to give up.
+WhileQueued = Callable[[float], bool]
 
 _MAX_PREPARED = 100  # for each connection; further statements use a cursor
 _AUTO_FORMAT = (PyFormat.AUTO,)
@@ -226,7 +232,7 @@ def with_worker_id(parameters: dict[str, Any], worker_id: str) -> dict[str, Any]
     return {**parameters, "fallback_application_name": name}
 
 
-def connect(parameters: dict[str, Any]) -> Connection:
+def connect(parameters: dict[str, Any], while_queued: WhileQueued | None = None) -> Connection:
     """Open a connection for the application's calls, which have no response timeout.
 
     Prepared statements are disabled behind a pooler. PgBouncer in transaction mode runs each
@@ -235,27 +241,37 @@ def connect(parameters: dict[str, Any]) -> Connection:
     differs from that of the backend.
     """
     connection = Connection.connect(**parameters, cursor_factory=_Cursor)
+    queued_at = monotonic() + _QUEUED_S
+
+    def check_queue() -> None:
+        queued_s = monotonic() - queued_at
+        if queued_s >= 0 and while_queued and while_queued(queued_s):
+            raise psycopg.OperationalError("too many connections for the pooler's pool_size")
+
     try:
         connection.response_timeout_s = _RESPONSE_TIMEOUT_S
+        connection.while_waiting = check_queue
         if _backend_pid(connection) != connection.info.backend_pid:
             connection.behind_a_pooler = True
             connection.prepare_threshold = None
         else:
             connection.statements = PreparedStatements(connection)
-        connection.response_timeout_s = None
+        connection.response_timeout_s = connection.while_waiting = None
     except BaseException:
         connection.close()
         raise
     return connection
 
 
-def connect_background(parameters: dict[str, Any]) -> Connection:
+def connect_background(
+    parameters: dict[str, Any], while_queued: WhileQueued | None = None
+) -> Connection:
     """Open a connection for a background thread, which must not hang, even on a row lock.
 
     Its calls run at READ COMMITTED. At a stricter level, streams cannot be read, and concurrent
     claims fail with serialization errors.
     """
-    connection = connect(parameters)
+    connection = connect(parameters, while_queued)
     try:
         connection.response_timeout_s = _RESPONSE_TIMEOUT_S
         if connection.behind_a_pooler:  # SET would affect the pooler's other clients

@@ -11,6 +11,7 @@ import threading
 from collections import deque
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from functools import partial
 from queue import Empty, SimpleQueue
 from time import monotonic, sleep
 from typing import Any
@@ -36,6 +37,7 @@ class Pool:
     """Holds up to `size` connections. When all are in use, threads wait in arrival order.
 
     They also wait at the server's connection limit, if any of the pool's connections can come back.
+    A pooler that keeps a new connection in its queue counts as such a limit.
 
     A connection is pinged before use and replaced if it is dead, so that a lost connection does not
     fail a call. The ping is skipped within `skip_ping_s` of the last use, unless the server has
@@ -47,7 +49,7 @@ class Pool:
 
     def __init__(
         self,
-        connect: Callable[[], pg.Connection],
+        connect: Callable[[pg.WhileQueued], pg.Connection],
         size: int,
         skip_ping_s: float,
         make_room: Callable[[], bool] | None = None,
@@ -75,6 +77,7 @@ class Pool:
         # The threads in a `connection()` block, once for each block, and the threads that wait.
         self._holders: list[int] = []
         self._blocked: set[int] = set()
+        self._connecting: set[int] = set()  # the threads whose slot has no connection yet
         # The time and the exception arguments of the last failed attempt to connect.
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
@@ -107,9 +110,20 @@ class Pool:
         """Close the next free connection, unless it is the last, to make room on the server."""
         with self._lock:
             self._grow_at = monotonic() + _GROWTH_PAUSE_S
-            self._should_shrink = self._size - self._free_slots > 1
+            self._should_shrink = self._open_count() > 1
             if self._should_shrink and self._idle:
                 self._release(self._idle.popleft())
+
+    def has_idle(self) -> bool:
+        return bool(self._idle)
+
+    def give_away(self) -> pg.Connection | None:
+        """Remove an idle connection from the pool and return it, if there is one."""
+        with self._lock:
+            if not self._idle:
+                return None
+            self._free_slots += 1
+            return self._idle.pop()
 
     def close(self) -> None:
         """Close the idle connections. Those in use finish their calls and are closed on return."""
@@ -199,6 +213,9 @@ class Pool:
         self._free_slots -= 1
         return True
 
+    def _open_count(self) -> int:
+        return self._size - self._free_slots - len(self._connecting)
+
     def _slots_to_wait_for(self) -> int:
         """Count the taken slots, except those of this thread and of threads that wait."""
         stuck = self._blocked | {threading.get_ident()}
@@ -213,7 +230,7 @@ class Pool:
             connection.used_at = monotonic()
         with self._lock:
             reusable = None if connection is None or connection.closed else connection
-            if self._should_shrink and reusable is not None and self._size - self._free_slots > 1:
+            if self._should_shrink and reusable is not None and self._open_count() > 1:
                 reusable.close()
                 self._should_shrink = False
                 self._free_slots += 1
@@ -237,17 +254,35 @@ class Pool:
             return False
         return True
 
+    def _attempt(self, patience_s: float) -> pg.Connection:
+        try:
+            self._connecting.add(threading.get_ident())
+            return self._connect(partial(self._while_queued, patience_s))
+        finally:
+            self._connecting.discard(threading.get_ident())
+
+    def _while_queued(self, patience_s: float, queued_s: float) -> bool:
+        """Return True to wait for a connection of the pool instead, or else try to make room."""
+        with self._lock:
+            if self._slots_to_wait_for() > 1:  # one is this attempt's
+                return queued_s >= patience_s or self.has_idle() or self._should_shrink
+        if self._make_room:
+            self._make_room()
+        return False
+
     def _open(self, requested_at: float) -> pg.Connection | None:
         """Connect, or give the slot back and return None if the caller should wait instead."""
         # If an attempt failed while this thread was waiting, reuse its error. Otherwise each waiter
         # in turn would spend a full connect timeout on an unresponsive server.
         if self._connect_failed_at > requested_at:
             raise psycopg.OperationalError(*self._connect_error_args)
+        # The pooler may only be slow. The pool must then still grow if sharing is even slower.
+        patience_s = min(monotonic() - requested_at, _GROWTH_PAUSE_S)
         pauses_s = list(_LAST_TRY_PAUSES_S)
         while True:
             grow_at = self._grow_at
             try:
-                connection = self._connect()
+                connection = self._attempt(patience_s)
             except psycopg.OperationalError as error:
                 if is_connection_limit(error):
                     with self._lock:

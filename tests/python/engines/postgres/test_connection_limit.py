@@ -14,6 +14,7 @@ import alkstore
 from alkstore import Busy, Unavailable
 from alkstore.engines.postgres import connections, pool
 from tests.harness import pgbouncer
+from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
 
 
@@ -32,9 +33,9 @@ def refusals(monkeypatch):
     """The attempts to connect that have failed. The pool does not try again by itself."""
     errors, original = [], connections.connect
 
-    def connect(parameters):
+    def connect(*arguments):
         try:
-            return original(parameters)
+            return original(*arguments)
         except psycopg.OperationalError as error:
             errors.append(error)
             raise
@@ -148,3 +149,27 @@ def test_the_pool_gives_a_connection_up_for_a_background_session(roles, url, lim
         sql = "SELECT FROM pg_stat_activity WHERE usename = %s"
         until(lambda: roles.owner.execute(sql, roles._made).rowcount == 1)
         assert session.execute(session.calls.payload_limit()) == store.payload_limit()
+
+
+@pytest.mark.parametrize(
+    "text",
+    ["(EMAXCONNSESSION) max clients reached in session mode", "Max client connections reached"],
+)
+def test_calls_wait_at_the_limits_of_supavisor(pg_url, refusals, text):
+    with (
+        Proxy("127.0.0.1", urlsplit(pg_url).port) as proxy,
+        alkstore.open(proxy.url(pg_url)) as store,
+    ):
+        assert_calls_wait(store, refusals, lambda: setattr(proxy, "refusal", text))
+
+
+def test_only_the_sessions_of_one_worker_share_a_connection(url, limit):
+    with alkstore.open(url) as store:
+        session, call = store._engine.session, store._calls.payload_limit()
+        with session("a") as claims, session("a") as heartbeats, session("b") as other:
+            expected = claims.execute(call)
+            limit(1)
+            for each in (heartbeats, claims) * 3:
+                assert each.execute(call) == expected
+            with pytest.raises(Unavailable, match="too many connections"):
+                other.execute(call)

@@ -1,0 +1,138 @@
+"""A full PgBouncer pool queues new clients, which counts as the connection limit."""
+
+from __future__ import annotations
+
+import asyncio
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
+from urllib.parse import urlsplit
+
+import psycopg
+import pytest
+
+import alkstore
+from alkstore.engines.postgres import connections, pool
+from tests.harness import pgbouncer
+from tests.harness.proxy import Proxy
+from tests.python.helpers.waiting import until
+
+pytestmark = pytest.mark.skipif(pgbouncer.program() is None, reason="no pgbouncer")
+
+POOL_SIZE = 4
+
+
+@pytest.fixture(autouse=True)
+def short_wait(monkeypatch):
+    monkeypatch.setattr(connections, "_QUEUED_S", 0.05)
+
+
+@pytest.fixture
+def mode():
+    return "session"
+
+
+@pytest.fixture
+def url(pg_url, mode):
+    with pgbouncer.PgBouncer(urlsplit(pg_url).port, mode, pool_size=POOL_SIZE) as pooler:
+        yield pooler.url(pg_url.rpartition("/")[2])
+
+
+@pytest.fixture
+def leave(url):
+    """A function that lets other clients take all but some of the pooler's connections."""
+    with ExitStack() as others:
+
+        def leave(free):
+            for _ in range(POOL_SIZE - free):
+                others.enter_context(psycopg.connect(url)).execute("SELECT 1")
+
+        yield leave
+
+
+@pytest.mark.parametrize("mode", ["session", "transaction"])
+def test_calls_share_the_connections_of_the_store(url, leave):
+    leave(1)
+    with alkstore.open(url) as store, ThreadPoolExecutor(8) as threads:
+        with store.transaction():
+            calls = [threads.submit(store.queue("q").enqueue, n) for n in range(20)]
+            until(lambda: len(store._engine._pool._waiting) == 8 or calls[0].done())
+        assert sorted(call.result() for call in calls) == list(range(1, 21))
+
+
+def test_async_transactions_share_them_too(url, leave):
+    async def enqueue(store):
+        async with store.transaction() as tx:
+            return await store.queue("q").enqueue(1, tx=tx)
+
+    async def main():
+        async with alkstore.open_async(url) as store:
+            return await asyncio.gather(*(enqueue(store) for _ in range(20)))
+
+    leave(1)
+    assert sorted(asyncio.run(main())) == list(range(1, 21))
+
+
+def test_the_pool_gives_a_connection_up_for_a_background_session(url, leave):
+    leave(2)
+    with alkstore.open(url) as store, store._engine.session() as session:
+        with store.transaction(), store.transaction():
+            pass
+        assert session.execute(session.calls.payload_limit()) == store.payload_limit()
+
+
+def test_claims_and_heartbeats_share_the_last_connection(url, leave):
+    leave(1)
+    with alkstore.open(url) as store:
+        session, call = store._engine.session, store._calls.payload_limit()
+        with session("w") as claims, session("w") as heartbeats:
+            assert claims.execute(call) == heartbeats.execute(call) == claims.execute(call)
+
+
+def test_an_empty_pool_gets_the_second_connection_of_a_session(url, leave):
+    leave(2)
+    with alkstore.open(url) as store, store._engine.session() as session:
+        with session._pool.connection(), session._pool.connection():
+            pass
+        assert store.queue("q").enqueue(1) == 1
+
+
+def attempts_to_grow(url):
+    """Count the logins that a second connection takes if each first statement is slow."""
+    with (
+        Proxy("127.0.0.1", urlsplit(url).port) as proxy,
+        alkstore.open(proxy.url(url)) as store,
+        ThreadPoolExecutor(1) as threads,
+        store.transaction(),
+    ):
+        before = proxy.connections
+        for _ in range(50):
+            proxy.delay_reply(b"pg_backend_pid", 0.4)
+        assert threads.submit(store.queue("q").enqueue, 1).result() == 1
+        return proxy.connections - before
+
+
+def test_a_slow_server_does_not_count_as_full(pg_url):
+    assert attempts_to_grow(pg_url) == 1
+
+
+@pytest.mark.slow
+def test_the_pool_still_grows_behind_a_slow_pooler(url, monkeypatch):
+    monkeypatch.setattr(pool, "_GROWTH_PAUSE_S", 1.0)
+    assert attempts_to_grow(url)
+
+
+def test_the_pool_keeps_its_last_connection_while_another_is_queued(url, leave, monkeypatch):
+    leave(1)
+    monkeypatch.setattr(connections, "_QUEUED_S", 0.5)
+    with (
+        Proxy("127.0.0.1", urlsplit(url).port) as proxy,
+        alkstore.open(proxy.url(url)) as store,
+        ThreadPoolExecutor(1) as threads,
+    ):
+        with store.transaction() as tx:
+            last, queued = tx.connection, proxy.delay_request(b"pg_backend_pid", 0)
+            call = threads.submit(store.queue("q").enqueue, 1)
+            queued.wait()
+            store._engine._pool.shrink()
+        assert not last.closed
+        assert call.result() == 1
