@@ -1,4 +1,4 @@
--- alkstore 0.27.0 for SQLite (3.38 or later), in one file.
+-- alkstore 0.28.0 for SQLite (3.38 or later), in one file.
 -- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
 --
 -- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
@@ -93,7 +93,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.27.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.28.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 
@@ -7977,7 +7977,7 @@ WITH found(severity, finding, subject, since, detail, remedy) AS (
     iif(runs_ahead = 0, 'critical', 'warning'), 'calendar ending', name, NULL,
     CASE runs_ahead WHEN 0 THEN 'no runs are planned' WHEN 1 THEN 'only 1 run is planned' ELSE 'only ' || runs_ahead || ' runs are planned' END,
     'SELECT * FROM alkstore_planned_runs WHERE name = %quoted;  -- add runs with alkstore_extend_calendar or, for a periodic task,'
-      || ' start its worker'
+      || ' start its worker; if one is running, check its log for a missing time zone (pip install tzdata)'
   FROM alkstore_schedule_details WHERE runs_ahead < 32
   UNION ALL
   SELECT
@@ -8577,7 +8577,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 -- Example:
 --   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.27.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.28.0';
 
 -- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
 -- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the

@@ -27,7 +27,7 @@ READY_VARIABLE = "ALKSTORE_TEST_WINE"
 PYTHON_VERSION = "3.11"  # 3.13 needs parts of CopyFile2 and WMI that Wine 8.0 lacks
 EXTRAS = "[django,postgres,reload,tasks,web]"
 # pip evaluates environment markers for the host, even when it downloads for another platform.
-CONDITIONAL_PACKAGES = ["colorama", "django-tasks", "tzdata"]
+CONDITIONAL_PACKAGES = ["colorama", "django-tasks"]
 
 _DISABLED = [
     "explorer.exe",  # the desktop

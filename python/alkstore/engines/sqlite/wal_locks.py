@@ -17,11 +17,12 @@ from collections import defaultdict
 from contextlib import suppress
 from threading import RLock
 
-if sys.platform == "linux":
+try:
     import fcntl
 
-# On Windows, SQLite's own locks survive a copy.
-CAN_KEEP_LOCKS = sys.platform in ("linux", "win32")
+    CAN_KEEP_LOCKS = sys.platform == "linux"
+except ImportError:
+    CAN_KEEP_LOCKS = sys.platform == "win32"  # there, SQLite's own locks survive a copy
 
 _SHARED_BYTE = 0x40000002  # of the database file
 _IN_USE_BYTE = 128  # of the -shm file
@@ -75,7 +76,7 @@ class WalLocks:
         """Take the locks. Return False if that fails, or if the files are already gone."""
         if not self._is_held and _IN_USE_BYTE in self._files:
             with _lock, suppress(OSError):
-                if sys.platform == "linux":
+                if sys.platform == "linux" and CAN_KEEP_LOCKS:
                     for byte, (path, file) in self._files.items():
                         _set_lock(_open(path, file), byte, fcntl.F_OFD_SETLK, fcntl.F_RDLCK)
                 self._is_held = all(file_id(path) == file for path, file in self._files.values())

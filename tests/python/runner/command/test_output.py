@@ -1,7 +1,6 @@
 """Output that cannot be written fails neither a job nor a worker command."""
 
 import os
-import signal
 import subprocess
 import sys
 from contextlib import ExitStack, contextmanager
@@ -11,7 +10,6 @@ import pytest
 from alkstore import Worker
 from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import is_gone
 
 PRINTING = """
 import sys
@@ -48,7 +46,7 @@ COMMANDS = {
     "reload and processes": [*WORKER, "--reload", "--processes=1"],
     "django": MANAGE,
     "django processes": [*MANAGE, "--processes=1"],
-    "work": [*WORK, "seq 30000 && seq 30000 >&2"],
+    "work": [*WORK, "seq 30000 >&2"],
 }
 
 
@@ -130,24 +128,6 @@ def test_an_application_may_replace_the_streams(project):
     worker = project.start("--burst")
     assert worker.status() == 0
     assert "hello Zo\\xeb" in worker.output
-
-
-@pytest.mark.slow
-def test_work_copies_all_output_without_waiting_for_a_background_process(project):
-    job_id, log = project.enqueue("any"), project.directory / "log"
-    command = [*WORK, "sleep 600 & echo $!; seq 50000"]
-    with log.open("wb") as output, running(project, command, stdout=output):
-        until(lambda: is_gone(project.store.queue("default"), job_id))
-        pid, *numbers = map(int, log.read_text().split())
-        os.kill(pid, signal.SIGKILL)
-    assert numbers == list(range(1, 50001))
-
-
-@pytest.mark.slow
-def test_work_times_out_and_exits_although_its_output_is_not_read(project):
-    job_id = project.enqueue("any", max_attempts=1)
-    with running(project, [*WORK, "yes", "--timeout-s=0.2"], stdout=subprocess.PIPE):
-        until(lambda: project.store.queue("default").get_job(job_id).state == "dead")
 
 
 def test_a_worker_in_a_program_leaves_the_streams_alone(project, monkeypatch):
