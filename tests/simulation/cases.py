@@ -1,0 +1,117 @@
+"""Hand-written scenarios. Besides its own assertions, each gets the checks of every run."""
+
+from collections import Counter
+
+from tests.simulation.scenario import Scenario, WorkerPlan
+from tests.simulation.workload import payload
+
+CASES = {"postgres": {}, "sqlite": {}}
+SHORT, LONG = payload(0.0005), payload(1.5)
+
+
+def case(function, engines=CASES):
+    for engine in engines:
+        CASES[engine][function.__name__] = function
+
+
+def postgres_case(function):
+    case(function, ["postgres"])
+
+
+def one_queue(engine, *workers, features=(), modes=()):
+    return Scenario(engine, {"q": [*features]}, [*workers] or [WorkerPlan(["q"])], [*modes])
+
+
+def producing(produce):
+    """Return the workload of a function that takes the simulation and its queue."""
+    return lambda simulation: [lambda: produce(simulation, simulation.store.queue("q"))]
+
+
+def backlog(*payloads):
+    return producing(lambda simulation, queue: simulation.enqueue(queue, payloads))
+
+
+@case
+def released_jobs_start_again_without_a_notification(engine, simulate):
+    jobs = backlog(*[SHORT] * 10, payload(0.3), *[SHORT] * 10)
+    checks = simulate(one_queue(engine, modes=["no notifications"]), jobs).checks
+    assert checks.releases
+    assert checks.runs[-1].started_at - checks.runs[0].started_at < 0.4
+
+
+@case
+def limited_jobs_behind_a_slow_one_are_released_once(engine, simulate):
+    def produce(simulation, queue):
+        queue.set_limit(concurrency=10, per_tenant=True)
+        simulation.enqueue(queue.tenant("a"), [SHORT] * 100 + [LONG] + [SHORT] * 20)
+        simulation.enqueue(queue.tenant("b"), [SHORT] * 150)
+
+    checks = simulate(one_queue(engine, features=["tenant limit"]), producing(produce)).checks
+    assert max(checks.releases.values()) == 1
+
+
+@postgres_case
+def the_jobs_of_a_cooldown_are_claimed_together(engine, simulate):
+    def produce(simulation, queue):
+        for _ in range(500):
+            simulation.loop.sleep(0.02)
+            simulation.enqueue(queue, [SHORT])
+
+    checks = simulate(one_queue(engine, modes=["slow claims"]), producing(produce)).checks
+    waits_s = [run.started_at - checks.jobs[run.job_id].enqueued_at for run in checks.runs]
+    # Each claim adds 0.4 s to the pause, and a slow start needs several.
+    assert max(waits_s[-100:]) < 0.5, f"a job waited {max(waits_s[-100:]):.2f} s"
+
+
+@case
+def workers_that_have_caught_up_share_long_jobs(engine, simulate):
+    def produce(simulation, queue):
+        for target, delay_s in (queue, 0), (queue, 1), (queue.tenant("a"), 0):
+            simulation.enqueue(target, [SHORT] * 30)
+            simulation.loop.sleep(1)
+            long_jobs.append(simulation.enqueue(target, [LONG] * 3, delay_s=delay_s))
+            simulation.loop.sleep(3)
+
+    long_jobs = []
+    checks = simulate(one_queue(engine, *[WorkerPlan(["q"])] * 3), producing(produce)).checks
+    assert not checks.releases
+    for job_ids in long_jobs:
+        assert len({checks.jobs[job_id].runs[0].consumer for job_id in job_ids}) == 3
+
+
+@case
+def an_early_release_keeps_the_order_and_the_attempts(engine, simulate):
+    checks = simulate(one_queue(engine), backlog(SHORT, SHORT, LONG, *[SHORT] * 20)).checks
+    assert checks.releases == Counter([4, 5, 6, 7])
+    assert [run.job_id for run in checks.runs] == list(checks.jobs)
+    assert {run.counted_attempt for run in checks.runs} == {1}
+
+
+@case
+def jobs_behind_long_ones_are_released_once(engine, simulate):
+    jobs = backlog(*[SHORT] * 100, *[payload(5)] * 2, *[SHORT] * 100)
+    checks = simulate(one_queue(engine, WorkerPlan(["q"], concurrency=2)), jobs).checks
+    assert max(checks.releases.values()) == 1
+
+
+@case
+def long_jobs_are_not_prefetched(engine, simulate):
+    checks = simulate(one_queue(engine), backlog(*[payload(0.3)] * 6)).checks
+    assert set(checks.claim_sizes) == {1}
+
+
+@case
+def acks_and_claims_are_batched(engine, simulate):
+    checks = simulate(one_queue(engine), backlog(*[SHORT] * 1000)).checks
+    assert checks.calls < 50, f"{checks.calls} calls"
+
+
+@case
+def queues_take_turns_at_one_handler(engine, simulate):
+    def produce(simulation, _):
+        for name, jobs in ("a", 30), ("b", 10), ("c", 10):
+            simulation.enqueue(simulation.store.queue(name), [payload(0.005)] * jobs)
+
+    scenario = Scenario(engine, {name: [] for name in "abc"}, [WorkerPlan([*"abc"], prefetch=0)])
+    checks = simulate(scenario, producing(produce)).checks
+    assert "".join(checks.jobs[run.job_id].queue for run in checks.runs) == "abc" * 10 + "a" * 20
