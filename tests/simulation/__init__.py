@@ -2,7 +2,7 @@
 
 __main__      the command line
 scenario      what a seed chooses: queues, consumers and faults
-cases         hand-written scenarios with their own assertions, and seeds that have found a fault
+cases         hand-written scenarios with their own assertions
 simulation    one run: starts the consumers and the workload, and writes the trace
 consumers     workers and consume() loops, and their network
 workload      the producers and the operator

@@ -121,7 +121,8 @@ class Checks:
         if "slow claims" in scenario.modes:
             wait_s += COOLDOWN_S
         if holder:
-            return wait_s + (PATIENCE_S if "backlog" in scenario.modes else 0)
+            jobs_pile_up = {"backlog", "no notifications"} & {*scenario.modes}
+            return wait_s + (PATIENCE_S if jobs_pile_up else 0)
         has_lapsed = not self.killed.isdisjoint(job.claimed_by)
         if scenario.has_tenants(job.queue) and (job.is_delayed or has_lapsed):
             wait_s += LISTING_S

@@ -85,10 +85,10 @@ class Consumer(Process):
 
     def _run_round(self, execute, work):
         simulation = self._simulation
-        if failing := simulation.failing_queue:
-            if failing in work.wanted or split_tenant(failing)[0] in work.with_tenants:
-                self.excuse(MAX_BACKOFF_S)
-                raise ValueError("simulated error in a claim")
+        failing = simulation.failing_queue
+        if failing and (failing in work.wanted or split_tenant(failing)[0] in work.with_tenants):
+            self.excuse(MAX_BACKOFF_S)
+            raise ValueError("simulated error in a claim")
         locked = {q: "locked" for q in work.wanted if split_tenant(q)[0] == simulation.locked_queue}
         if locked:
             self.excuse(MAX_BACKOFF_S)
