@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import time
 from contextlib import contextmanager
 
 import pytest
@@ -9,8 +10,9 @@ import pytest
 from alkstore.consume.claimers import Claimers
 from alkstore.engines.notifier import Notifier
 from alkstore.wakeup import Wakeup
+from tests.python.helpers.clock import START
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import LONG_S, is_gone, is_waiting_for_jobs, running
+from tests.python.helpers.workers import LONG_S, Calls, is_gone, is_waiting_for_jobs, running
 
 
 @pytest.fixture
@@ -59,3 +61,15 @@ def test_a_consumer_that_passed_on_a_wake_up_gets_the_next_one(store, notifier):
             assert claimers.claim(session, claimer, 1) == []
         notifier.wake("q")
         assert claimers.due() == [claimer]
+
+
+def test_all_jobs_run_after_a_test_has_advanced_the_clock(store, clock, notifier, monkeypatch):
+    calls = Calls(store, monkeypatch)
+    clock.advance(int(time.time() - START.timestamp()))
+    queue = store.queue("q")
+    job_ids = queue.enqueue_batch(range(3), delay_s=2 * LONG_S)
+    with running(store, {"q": lambda job: None}, poll_s=LONG_S):
+        until(lambda: calls.number["poll"])
+        clock.advance(3 * LONG_S)
+        notifier.wake("q")
+        until(lambda: is_gone(queue, *job_ids))
