@@ -1,6 +1,6 @@
 """The processes that run jobs: workers and consume() loops. Each has its own store and network."""
 
-from contextlib import suppress
+from contextlib import closing, suppress
 from contextvars import copy_context
 from functools import partial
 from math import inf
@@ -129,13 +129,14 @@ class LoopsProcess(Consumer):
             self._loop.sleep(0.1)
 
     def _consume(self, queue):
-        for job in queue.consume(self.name, batch=self.plan.batch, stop=self.stop):
-            try:
-                self.handle(job)
-            except alkstore.Retry as error:
-                self._settle(partial(job.retry, error, error.delay_s))
-            else:
-                self._settle(job.ack)
+        with closing(queue.consume(self.name, batch=self.plan.batch, stop=self.stop)) as jobs:
+            for job in jobs:
+                try:
+                    self.handle(job)
+                except alkstore.Retry as error:
+                    self._settle(partial(job.retry, error, error.delay_s))
+                else:
+                    self._settle(job.ack)
 
     def _settle(self, call):
         while True:

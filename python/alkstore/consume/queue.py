@@ -45,15 +45,15 @@ def consume(
         Claimers(store, [queue], wakeup, worker_id, poll_s).subscribed() as claimers,
         stop._on_stop(wakeup.notify),
     ):
-        claimer = claimers.by_queue[queue]
+        claimer = claimers.queues.by_queue[queue]
         with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
             try:
                 while not stop.is_set():
-                    claimers.release_unseen(session)
-                    if not claimers.due():
-                        claimers.defer()
+                    claimers.failures.release_unseen(session)
+                    if not claimers.queues.due(time.monotonic()):
+                        claimers.queues.defer()
                         wakeup.wait(claimers.due_in_s())
-                    elif claimers.poll(session, [claimer], will_write=False):
+                    elif claimers.poller.poll(session, [claimer], will_write=False):
                         n = 1 if claimer.is_limited else batch
                         prefetched.extend(claimers.claim(session, claimer, n))
                     while prefetched and not stop.is_set():
@@ -69,7 +69,7 @@ def consume(
             finally:
                 if os.getpid() == pid:  # a forked child must not release them
                     with suppress(AlkstoreError):  # an earlier error says more
-                        claimers.release_unseen(session, is_last=True)
+                        claimers.failures.release_unseen(session, is_last=True)
                     if prefetched:
                         _release(engine, session, queue, prefetched)
 

@@ -1,11 +1,17 @@
-"""Decides when a worker lists the tenants that have jobs."""
+"""Lists the tenants that have jobs for a worker, and decides when to do that."""
 
 from __future__ import annotations
 
+import time
 from math import inf
 
+from ..calls.postgres import has_work
+from ..engines.interface import Engine, Session
 from ..engines.notifier import TenantWakeups
-from ..engines.retries import Backoff
+from ..engines.retries import Backoff, is_permanent
+from .polls import Poller
+from .queue_state import Claimer, State
+from .rotation import DueQueues
 
 # Tenants' jobs can become ready without a notification, so they are listed at this interval. A slow
 # listing is repeated less often.
@@ -15,6 +21,85 @@ _MIN_LISTING_GAP_S = 0.1  # before a listing that a notification has requested
 # check, at twice that interval. It stops doing so for this long if the check fails or finds work.
 _IDLE_AFTER_S = 10.0
 _MAX_LISTING_SHARE = 0.05  # of the time
+
+
+class TenantFinder:
+    """Makes the queues in `bases` due when a listing shows that their tenants have jobs."""
+
+    def __init__(self, engine: Engine, bases: list[str], queues: DueQueues, poller: Poller) -> None:
+        self.bases = bases
+        self.schedule = ListingSchedule(queues.notified, queues.poll_s, time.monotonic())
+        self._engine = engine
+        self._queues = queues
+        self._poller = poller
+        self.recheck()
+        if engine.calls.SINGLE_WRITER:
+            self.schedule.disable_idle_checks()
+
+    def recheck(self) -> None:
+        """Discard the result of the last listing."""
+        self._found_none = not self.bases
+        if self.bases:
+            self.schedule.request()
+
+    def found_all_empty(self) -> bool:
+        """True if no queue or tenant had a ready job when it was last checked."""
+        is_checked = self._found_none and not self._queues.rotation.due
+        return is_checked and all(claimer.state is State.EMPTY for claimer in self._queues.named)
+
+    def active_tenants(self, session: Session) -> list[str]:
+        """Return the queues of the tenants that have jobs for this consumer."""
+        queues = session.execute(session.calls.active_tenants(self.bases)) if self.bases else []
+        return [queue for queue in queues if queue not in self._queues.skipped]
+
+    def find_tenants(self, session: Session) -> None:
+        """If it is time, make the queues due whose tenants have jobs."""
+        started_at = time.monotonic()
+        if not self.schedule.begin_if_due(started_at):
+            return
+        try:
+            is_idle = self._check_idle(session, started_at)
+            queues = [] if is_idle else self.active_tenants(session)
+        except Exception as error:
+            if is_permanent(error):
+                raise
+            wait_s = self.schedule.record_failure(time.monotonic())
+            self._engine.log_throttled(
+                "looking for tenants failed: %s; trying again in %.1f s", error, wait_s
+            )
+            return
+        self._found_none = not queues
+        self._record_listing(queues, time.monotonic())
+        self.schedule.record_success(started_at, time.monotonic(), is_idle)
+        if session.calls.SINGLE_WRITER:  # its notifier does not see tenants' delayed jobs
+            self.schedule.align(self._poller.next_second(session, started_at))
+        if is_idle:
+            self._queues.postpone_poll(started_at)
+        elif any(self._queues.by_queue[base].tenants for base in self.bases):
+            self.schedule.disable_idle_checks()
+
+    def _check_idle(self, session: Session, now: float) -> bool:
+        """Return True if one statement shows that neither a listing nor a poll is needed."""
+        if not (self.schedule.allows_idle_check(now) and self.found_all_empty()):
+            return False
+        self.schedule.postpone_idle_checks(now)  # in case this one fails or finds work
+        queues = self._queues
+        return not session.execute(has_work([*queues.by_queue], self.bases, queues.poll_s))
+
+    def _record_listing(self, tenants: list[str], now: float) -> None:
+        queues = self._queues
+        listed: dict[Claimer, list[str]] = {queues.by_queue[base]: [] for base in self.bases}
+        for name in tenants:
+            if (claimer := queues.claimer(name)) in listed:
+                listed[claimer].append(name)
+            elif claimer not in queues.rotation.due:
+                claimer.on_tenant_jobs()
+                queues.make_due(claimer, now)
+        for claimer, names in listed.items():
+            claimer.tenants.record_listing(names, claimer.is_busy(), now)
+            if names:
+                claimer.on_tenant_jobs()
+                queues.make_due(claimer, now)
 
 
 class ListingSchedule:
@@ -39,7 +124,7 @@ class ListingSchedule:
             self.due_at = min(self.due_at, self._may_list_at)
         if now < self.due_at:
             return False
-        self._notified.needs_listing = False
+        self._notified.record_listing()
         return True
 
     def allows_idle_check(self, now: float) -> bool:

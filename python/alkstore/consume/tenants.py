@@ -26,9 +26,10 @@ class Tenants:
     def __init__(self, base: str) -> None:
         self.base = base
         self.listed: list[str] = []
-        self.unpolled: deque[str] = deque(maxlen=_MAX_NAMES)  # they may have delayed jobs
         self.failures: dict[str, Backoff] = {}  # by queue
         self.is_isolated = False
+        self.single: str | None = None  # the queue for the next claim in isolation
+        self._unpolled: deque[str] = deque(maxlen=_MAX_NAMES)  # they may have delayed jobs
         self._seen: set[str] = set()
         self._seen_before: set[str] = set()
         self._forget_at = 0.0
@@ -54,13 +55,13 @@ class Tenants:
             self._retry_at = {q: at for q, at in self._retry_at.items() if at > now or q in kept}
             self._waiting = OrderedDict.fromkeys(q for q in self._waiting if q in kept)
         self.add(queues, is_busy)
-        self.unpolled.extend(queues[:1])
 
     def add(self, queues: list[str], is_busy: bool) -> None:
         """Record that these tenants may have jobs. `is_busy` says that a turn can take long."""
         if is_busy and self:
             self.hurry([q for q in queues if q not in self._seen and q not in self._seen_before])
         self._seen.update(queues)
+        self._unpolled.extend(queues[:1])
         if self.is_isolated:
             self._waiting.update(dict.fromkeys(queues))
 
@@ -71,6 +72,9 @@ class Tenants:
 
     def has_early_turns(self) -> bool:
         return bool(self._early)
+
+    def take_unpolled(self) -> list[str]:
+        return [self._unpolled.popleft() for _ in range(len(self._unpolled))]
 
     def next_due(self, times: Iterable[float], now: float) -> float:
         """Remember when some tenants are due, and return the first time that is still ahead."""
@@ -103,14 +107,15 @@ class Tenants:
             self._waiting.update(dict.fromkeys([*self.listed, *self._early]))
             self._early.clear()
 
-    def next_single(self, now: float, *excluded: Container[str]) -> str | None:
-        """Return the queue for the next claim in isolation, and end the isolation if it is time."""
+    def choose_single(self, now: float, *excluded: Container[str]) -> None:
+        """Choose the queue for the next claim in isolation, or end the isolation if it is time."""
         self.is_isolated = now < self._isolated_until or bool(self.failures)
         self._waiting.setdefault(self.base)
-        for queue in self._waiting:
+        self.single = None
+        for queue in self._waiting if self.is_isolated else ():
             if self.retry_at(queue) <= now and not any(queue in each for each in excluded):
-                return queue
-        return None
+                self.single = queue
+                return
 
     def single_share(self, n: int, capacity: int) -> tuple[int, int]:
         n = ceil(n / len(self._waiting))
@@ -125,7 +130,7 @@ class Tenants:
             del self._waiting[queue]
             if stopped_by == "limit":
                 self._retry_at[queue] = now + len(self.listed) / _HELD_CLAIMS_PER_S
-            elif queue == self.base and self._waiting:  # next_single adds it again
+            elif queue == self.base and self._waiting:  # choose_single adds it again
                 self._retry_at[queue] = now + 0.1
         return bool(self._waiting) or queue != self.base
 
@@ -136,7 +141,6 @@ class Tenants:
         self._retry_at[queue] = now + wait_s
         if queue in self._waiting:
             self._waiting.move_to_end(queue)
-        self.isolate(now)
         return wait_s
 
     def retry_at(self, queue: str) -> float:

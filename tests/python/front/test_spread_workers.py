@@ -19,7 +19,7 @@ from starlette.testclient import TestClient
 
 import alkstore
 import alkstore.web
-from alkstore.consume import claimers, tenant_listing, waiting
+from alkstore.consume import tenant_listing, waiting
 from alkstore.runner import run
 from alkstore.tasks import App
 from tests.harness.front import rows, shards_of
@@ -187,7 +187,9 @@ def test_an_idle_worker_finds_tenants_during_an_outage(
     caplog: pytest.LogCaptureFixture,
 ) -> None:
     monkeypatch.setattr(tenant_listing, "_IDLE_AFTER_S", 0.5)
-    monkeypatch.setattr(claimers, "has_work", idle_check := Mock(wraps=claimers.has_work))
+    monkeypatch.setattr(
+        tenant_listing, "has_work", idle_check := Mock(wraps=tenant_listing.has_work)
+    )
     ran: list[Any] = []
     with alkstore.open(pg_url) as store, running(store, {"b": ran.append}, tenants=True):
         until(lambda: idle_check.called)

@@ -10,6 +10,7 @@ from datetime import timedelta
 from itertools import pairwise
 from types import NoneType
 from typing import Any, cast
+from weakref import WeakKeyDictionary
 
 import psycopg
 import pytest
@@ -19,6 +20,8 @@ from alkstore.calls import sqlite
 from alkstore.consume import queue as queue_consumer
 from alkstore.consume import stream as stream_consumer
 from alkstore.consume.claimers import Claimers
+from alkstore.consume.polls import Poller
+from alkstore.consume.queue_state import State
 from alkstore.engines.notifier import Notifier
 from alkstore.engines.postgres.notifier import _Channels
 from alkstore.engines.sqlite.engine import SqliteSession
@@ -175,21 +178,27 @@ class ConsumerSpy:
 
     def _watch_looks(self, monkeypatch: pytest.MonkeyPatch) -> None:
         """A look is a claim, or a poll that takes the place of one."""
-        claim, poll = Claimers.claim, Claimers.poll
+        claim, poll = Claimers.claim, Poller.poll
+        create, worker_ids = Claimers.__init__, WeakKeyDictionary()
+
+        def watched_init(claimers: Claimers, *arguments: Any, **options: Any) -> None:
+            create(claimers, *arguments, **options)
+            worker_ids[claimers.poller] = claimers._worker_id
 
         def watched_claim(claimers: Claimers, *arguments: Any) -> Any:
             jobs = claim(claimers, *arguments)
             self.looks.append((claimers._worker_id, len(jobs)))
             return jobs
 
-        def watched_poll(claimers: Claimers, session: Any, due: Any, will_write: bool) -> Any:
-            unclaimed = [claimer for claimer in due if not claimer.empty_claim_at]
-            still_due = poll(claimers, session, due, will_write)
-            self.looks += [(claimers._worker_id, 0) for c in unclaimed if c not in still_due]
+        def watched_poll(poller: Poller, session: Any, due: Any, will_write: bool) -> Any:
+            unclaimed = [claimer for claimer in due if claimer.state is not State.JUST_EMPTIED]
+            still_due = poll(poller, session, due, will_write)
+            self.looks += [(worker_ids[poller], 0) for c in unclaimed if c not in still_due]
             return still_due
 
         monkeypatch.setattr(Claimers, "claim", watched_claim)
-        monkeypatch.setattr(Claimers, "poll", watched_poll)
+        monkeypatch.setattr(Poller, "poll", watched_poll)
+        monkeypatch.setattr(Claimers, "__init__", watched_init)
 
     def _watch_claims(self, monkeypatch: pytest.MonkeyPatch) -> None:
         run_round = sqlite.run_round

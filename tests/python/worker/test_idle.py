@@ -6,7 +6,7 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Unavailable
-from alkstore.consume import claimers, rotation, tenant_listing, unseen
+from alkstore.consume import claimers, failures, polls, tenant_listing
 from alkstore.wakeup import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running
@@ -20,11 +20,10 @@ class Consumer:
     def __init__(self, store, monkeypatch, poll_s=5):
         self.engine, self.calls = store._engine, store._calls
         self.now, self.statements, self.payloads, self.is_down = int(time.monotonic()), 0, [], False
-        for module in claimers, rotation, unseen:
-            monkeypatch.setattr(module, "time", SimpleNamespace(monotonic=lambda: self.now))
+        clock = SimpleNamespace(monotonic=lambda: self.now, time=time.time)
+        for module in claimers, failures, polls, tenant_listing:
+            monkeypatch.setattr(module, "time", clock)
         self.claimers = claimers.Claimers(store, ["q", "r"], Wakeup(), "w", poll_s, True)
-        for queue, claimer in self.claimers.by_queue.items():
-            claimer.subscription = claimers._Unsubscribed(self.engine.notifier, queue, Wakeup())
         self.run(21)
 
     def execute(self, call):
@@ -44,10 +43,10 @@ class Consumer:
         """Return the number of statements."""
         self.statements = 0
         for _ in range(seconds):
-            self.claimers.release_unseen(self)
-            self.claimers.find_tenants(self)
-            while due := self.claimers.due():
-                for claimer in self.claimers.poll(self, due, will_write=False):
+            self.claimers.failures.release_unseen(self)
+            self.claimers.finder.find_tenants(self)
+            while due := self.claimers.queues.due(self.now):
+                for claimer in self.claimers.poller.poll(self, due, will_write=False):
                     for claimed in self.claimers.claim(self, claimer, 1):
                         self.payloads.append(claimed.job.payload)
                         claimed.job.ack()
@@ -86,10 +85,10 @@ def test_an_idle_worker_notices_an_outage_and_its_end(store, monkeypatch):
     consumer = Consumer(store, monkeypatch)
     consumer.is_down = True
     consumer.run(5)
-    assert consumer.claimers.unproven
+    assert not consumer.claimers.failures.claims_succeed()
     consumer.is_down = False
     consumer.run(60)
-    assert not consumer.claimers.unproven
+    assert consumer.claimers.failures.claims_succeed()
     assert consumer.run(10) == 5
 
 
@@ -113,6 +112,6 @@ def test_a_queue_is_found_empty_after_its_locked_job_has_gone(store, monkeypatch
     with store.transaction() as tx:
         store.queue("q").cancel(job_id, tx=tx)
         consumer = Consumer(store, monkeypatch)
-        assert not consumer.claimers.found_all_empty()
+        assert not consumer.claimers.finder.found_all_empty()
     consumer.run(10)
-    assert consumer.claimers.found_all_empty()
+    assert consumer.claimers.finder.found_all_empty()

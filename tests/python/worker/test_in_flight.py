@@ -84,8 +84,8 @@ def test_an_unreadable_row_is_logged_as_a_failed_claim(
     execute(store, damage[engine])
     store.queue("q").enqueue("good")
     with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
-        assert claimers.claim(session, claimers.by_queue["q"], 1) == []
-        [good] = claimers.claim(session, claimers.by_queue["q"], 1)
+        assert claimers.claim(session, claimers.queues.by_queue["q"], 1) == []
+        [good] = claimers.claim(session, claimers.queues.by_queue["q"], 1)
     assert good.job.payload == "good"
     assert good.job.alone is False
     assert "queue 'q': claim failed: date value out of range; trying again" in caplog.text
@@ -109,7 +109,7 @@ def test_the_lease_deadline_is_measured_from_the_start_of_the_call(
     monkeypatch.setattr(calls, "run_round", late(calls.run_round))
     store.queue("q", visibility_timeout_s=VISIBILITY_S).enqueue(1)
     with Claimers(store, ["q"], Wakeup(), "w", 60).subscribed() as claimers:
-        [claimed] = claimers.claim(session, claimers.by_queue["q"], 1)
+        [claimed] = claimers.claim(session, claimers.queues.by_queue["q"], 1)
     assert claimed.deadline <= time.monotonic() - 0.5 + VISIBILITY_S
 
     first, claimed.heartbeat_at = claimed.deadline, 0

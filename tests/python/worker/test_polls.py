@@ -42,25 +42,29 @@ def test_outcomes_are_sent_when_polls_follow_each_other_without_a_pause(store):
 
 
 def test_a_consumer_without_capacity_wakes_another_for_a_polled_job(store, notifier, monkeypatch):
-    monkeypatch.setattr("alkstore.consume.claimers._MAX_UNPOLLED", 0)
+    monkeypatch.setattr("alkstore.consume.polls._MAX_UNPOLLED", 0)
     store.queue("q").enqueue(1)
     with subscribed(store) as (claimers, session), notifier.subscribe("q", Wakeup()) as other:
-        assert claimers.poll(session, claimers.due(), will_write=False)
+        assert claimers.poller.poll(
+            session, claimers.queues.due(time.monotonic()), will_write=False
+        )
         other.arm()
-        claimers.defer()  # other queues took all of the capacity
+        claimers.queues.defer()  # other queues took all of the capacity
         assert other.woken
 
 
 def test_a_consumer_that_passed_on_a_wake_up_gets_the_next_one(store, notifier):
     with subscribed(store) as (claimers, session):
-        [claimer] = claimers.due()
+        [claimer] = claimers.queues.due(time.monotonic())
         assert claimers.claim(session, claimer, 1) == []
         notifier.wake("q")
-        claimers.defer()
-        while claimers.poll(session, claimers.due(), will_write=False):
+        claimers.queues.defer()
+        while claimers.poller.poll(
+            session, claimers.queues.due(time.monotonic()), will_write=False
+        ):
             assert claimers.claim(session, claimer, 1) == []
         notifier.wake("q")
-        assert claimers.due() == [claimer]
+        assert claimers.queues.due(time.monotonic()) == [claimer]
 
 
 def test_all_jobs_run_after_a_test_has_advanced_the_clock(store, clock, notifier, monkeypatch):

@@ -2,12 +2,8 @@
 
 from __future__ import annotations
 
-import time
-from collections import Counter
-
 import pytest
 
-import alkstore
 from alkstore import JobHandle, Store
 from alkstore.worker import completer
 from alkstore.worker.in_flight import InFlight
@@ -20,9 +16,7 @@ from tests.python.helpers.workers import (
     count,
     is_gone,
     is_waiting_for_jobs,
-    record,
     running,
-    skip_slow_start,
 )
 
 
@@ -42,37 +36,6 @@ class Rounds:
     def pass_by(self, number: int) -> None:
         end = self.number + number
         until(lambda: self.number >= end)
-
-
-@pytest.mark.slow
-def test_jobs_prefetched_behind_long_jobs_are_released_once(
-    store: Store, target: str, gate: Gate, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    skip_slow_start(monkeypatch)
-    # Prefetch all jobs, however long the short ones take on a busy machine.
-    monkeypatch.setattr("alkstore.worker.prefetch._PREFETCH_WINDOW_S", LONG_S)
-    rounds = Rounds(monkeypatch)
-    queue = store.queue("q")
-
-    def handle(job: JobHandle) -> None:
-        if job.payload == "long":
-            gate(job)
-
-    with running(store, {"q": handle}, concurrency=8):
-        short = queue.enqueue_batch(range(50))
-        until(lambda: is_gone(queue, *short))
-        # One batch, because a worker stops prefetching soon after its handlers are all busy.
-        jobs = queue.enqueue_batch([*["long"] * 8, *range(20)])
-        longs, behind = jobs[:8], jobs[8:]
-        until(lambda: all(record(queue, job_id).released for job_id in behind))
-        rounds.pass_by(3)  # time enough to claim them again by mistake
-        assert {(record(queue, id).state, record(queue, id).released) for id in behind} == {
-            ("pending", 1)
-        }
-        with alkstore.open(target) as other, running(other, {"q": handle}):
-            until(lambda: is_gone(queue, *behind))
-        gate.open()
-        until(lambda: is_gone(queue, *longs))
 
 
 def test_without_prefetch_no_job_waits_in_a_worker(store: Store, engine: str) -> None:
@@ -104,38 +67,6 @@ def test_jobs_with_a_serial_key_are_not_prefetched(store: Store, engine: str) ->
     with running(store, {"q": handle}, concurrency=1):
         until(lambda: is_gone(queue, *jobs))
     assert most <= 2  # one finished job can be waiting for its ack
-
-
-@pytest.mark.slow
-def test_long_jobs_are_not_prefetched(store: Store, engine: str) -> None:
-    queue = store.queue("q")
-    jobs = queue.enqueue_batch(range(8))
-    most = 0
-
-    def handle(job: JobHandle) -> None:
-        nonlocal most
-        time.sleep(0.3)
-        most = max(most, count(store, engine, "state = 'processing'"))
-
-    with running(store, {"q": handle}, concurrency=2):
-        until(lambda: is_gone(queue, *jobs))
-    assert most <= 4
-
-
-def test_acks_and_claims_are_batched(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:
-    calls = Calls(store, monkeypatch)
-    queue = store.queue("q", visibility_timeout_s=3600)
-    jobs = queue.enqueue_batch(range(1000))
-    begun: Counter[int] = Counter()
-
-    def handle(job: JobHandle) -> None:
-        begun[job.id] += 1
-
-    with running(store, {"q": handle}, concurrency=8):
-        until(lambda: queue.next_due() is None)
-    assert begun == Counter(jobs)
-    assert calls.number["ack"] <= 300
-    assert calls.number["round"] <= 300
 
 
 def test_an_ack_is_sent_with_the_next_claim(store: Store, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -1,79 +1,13 @@
-"""A worker earns its prefetch, so that no job waits behind a long one while a peer is idle."""
-
-import asyncio
+"""The figures of the slow start. tests/simulation tests its effect on workers."""
 
 import pytest
 
-import alkstore
-from alkstore.worker import prefetch
 from alkstore.worker.prefetch import PrefetchPolicy
-from tests.python.helpers import process_handlers
-from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import LONG_S, is_gone, keep_prefetched_jobs, record, running
 
 
 @pytest.fixture
 def patient_workers():
     """Use the real patience, unlike the fixture in conftest.py."""
-
-
-async def async_handler(job):
-    await asyncio.to_thread(process_handlers.wait_if_long, job)
-
-
-@pytest.mark.sampled
-@pytest.mark.parametrize("kind", ["threads", "coroutines", "processes"])
-@pytest.mark.parametrize("source", ["plain", "tenant", "delayed"])
-def test_a_worker_that_has_caught_up_leaves_long_jobs_to_others(
-    store, target, gate, tmp_path, monkeypatch, kind, source
-):
-    monkeypatch.setenv(process_handlers.FOLDER_VARIABLE, str(tmp_path))
-    monkeypatch.setattr(prefetch, "_PREFETCH_WINDOW_S", LONG_S)
-    keep_prefetched_jobs(monkeypatch)
-    idle, caught_up = [], PrefetchPolicy.record_caught_up
-    monkeypatch.setattr(PrefetchPolicy, "record_caught_up", lambda p: idle.append(caught_up(p)))
-    queue = store.queue("q").tenant("a") if source == "tenant" else store.queue("q")
-    handler = async_handler if kind == "coroutines" else process_handlers.wait_if_long
-    options = {"processes": 1} if kind == "processes" else {"concurrency": 1}
-    short = queue.enqueue_batch(["short"] * 20)
-
-    with running(store, {"q": handler}, worker_id="first", tenants=True, poll_s=0.1, **options):
-        until(lambda: is_gone(queue, *short))
-        idle.clear()
-        until(lambda: idle)
-        jobs = queue.enqueue_batch(["long"] * 3, delay_s=1 if source == "delayed" else 0)
-
-        def holders():
-            return [record(queue, job_id).worker_id for job_id in jobs]
-
-        until(lambda: "first" in holders())
-        with (
-            alkstore.open(target) as other,
-            running(other, {"q": gate}, worker_id="second", tenants=True, concurrency=2),
-        ):
-            until(lambda: all(holders()))
-            held = holders()
-            gate.open()
-            process_handlers.note("finish")
-    assert held == ["first", "second", "second"]
-
-
-def test_an_early_release_keeps_the_order_and_the_attempts(store, gate, monkeypatch):
-    monkeypatch.setattr(prefetch, "_PREFETCH_WINDOW_S", LONG_S)
-    monkeypatch.setattr(prefetch, "_STALE_AFTER_S", LONG_S)
-    queue, runs = store.queue("q"), []
-    jobs = queue.enqueue_batch(["short", "short", "long", *["short"] * 20])
-
-    def handle(job):
-        runs.append((job.id, job.counted_attempt))
-        if job.payload == "long":
-            gate(job)
-
-    with running(store, {"q": handle}):
-        until(lambda: all(record(queue, job_id).released for job_id in jobs[3:7]))
-        gate.open()
-        until(lambda: is_gone(queue, *jobs))
-    assert runs == [(job_id, 1) for job_id in jobs]
 
 
 def after_jobs(count, run_s=0.001):

@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore.consume import tenant_listing
-from alkstore.consume.claimers import Claimers
+from alkstore.consume.tenant_listing import TenantFinder
 from alkstore.engines.notifier import TenantWakeups
 from alkstore.engines.postgres import notifier
 from alkstore.wakeup import Wakeup
@@ -39,7 +39,7 @@ def sql(pg_url):
 def work(store, monkeypatch):
     """Run a worker, wait until it has listened and then listed tenants, and yield its listings."""
     requested, listings = [], []
-    request_listing, active_tenants = TenantWakeups.request_listing, Claimers.active_tenants
+    request_listing, active_tenants = TenantWakeups.request_listing, TenantFinder.active_tenants
 
     def request(tenants):
         request_listing(tenants)
@@ -49,13 +49,13 @@ def work(store, monkeypatch):
         listings.append(active_tenants(self, session))
         return listings[-1]
 
-    def find_tenants(self, session, original=Claimers.find_tenants):
+    def find_tenants(self, session, original=TenantFinder.find_tenants):
         if requested:
             original(self, session)
 
     monkeypatch.setattr(TenantWakeups, "request_listing", request)
-    monkeypatch.setattr(Claimers, "active_tenants", listed)
-    monkeypatch.setattr(Claimers, "find_tenants", find_tenants)
+    monkeypatch.setattr(TenantFinder, "active_tenants", listed)
+    monkeypatch.setattr(TenantFinder, "find_tenants", find_tenants)
 
     @contextmanager
     def work(handler, queue="q", **options):

@@ -5,7 +5,6 @@ import time
 from collections import Counter, defaultdict
 from contextlib import ExitStack, contextmanager
 from types import SimpleNamespace
-from unittest.mock import Mock
 
 import psycopg
 import pytest
@@ -15,7 +14,7 @@ from alkstore import Worker
 from alkstore.calls import Round, RoundResult
 from alkstore.calls.reserved import NOTICE_TENANT
 from alkstore.calls.rows import LIMITED, PAYLOAD, QUEUE
-from alkstore.consume import tenant_listing
+from alkstore.consume import polls, tenant_listing
 from alkstore.consume.claimers import Claimers
 from alkstore.consume.notices import takes_notices
 from alkstore.wakeup import Wakeup
@@ -29,18 +28,18 @@ def asked(store, monkeypatch):
     """Counts the listings, which it makes frequent, and the queues in claims and polls."""
     counts = Counter()
 
-    def count(method, name, size):
-        original = getattr(Claimers, method)
+    def count(owner, method, name, size):
+        original = getattr(owner, method)
 
         def counted(self, *arguments, **options):
             counts[name] += size(arguments[1])
             return original(self, *arguments, **options)
 
-        monkeypatch.setattr(Claimers, method, counted)
+        monkeypatch.setattr(owner, method, counted)
 
-    count("request", "queues", len)
-    count("_poll", "queues", len)
-    count("_record_listing", "listings", lambda _: 1)
+    count(Claimers, "request", "queues", len)
+    count(polls.Poller, "_poll", "queues", len)
+    count(tenant_listing.TenantFinder, "_record_listing", "listings", lambda _: 1)
     monkeypatch.setattr(tenant_listing, "_FIND_TENANTS_S", 0.02)
     monkeypatch.setattr(tenant_listing, "_MAX_LISTING_SHARE", 0.5)
     return counts
@@ -211,10 +210,12 @@ def test_held_tenants_do_not_cause_a_call_each(store, asked):
 
 def test_a_tenant_that_an_executor_pauses_gets_no_claim_and_holds_no_other(local):
     state, asked = Simulation(local, ["q"]).state, []
-    state._record_listing(["q/tenant=a", "q/tenant=b"], time.monotonic())
+    state.finder._record_listing(["q/tenant=a", "q/tenant=b"], time.monotonic())
     session = SimpleNamespace(run_round=lambda work: asked.append(work) or RoundResult([], {}, {}))
     for _ in range(2):
-        state.request(session, divide(5, 5, state.due({"q/tenant=a"}), 0), Round({}))
+        state.request(
+            session, divide(5, 5, state.queues.due(time.monotonic(), {"q/tenant=a"}), 0), Round({})
+        )
     assert [(*work.wanted, *work.with_tenants) for work in asked] == [("q/tenant=b",), ("q",)]
 
 
@@ -239,8 +240,6 @@ class Simulation:
 
     def __init__(self, store, queues):
         self.state = Claimers(store, queues, Wakeup(), "w", LONG_S, with_tenants=True)
-        for claimer in self.state.by_queue.values():
-            claimer.subscription = Mock()
 
     def run(self, rounds, limit):
         """Return the number of claims, and that of jobs by queue."""
@@ -256,7 +255,7 @@ class Simulation:
             return RoundResult(rows, stops, {})
 
         for _ in range(rounds):
-            shares = divide(50, 50, self.state.due(), 100_000)
+            shares = divide(50, 50, self.state.queues.due(time.monotonic()), 100_000)
             self.state.request(SimpleNamespace(run_round=run_round), shares, Round({}))
         return len(claims), jobs
 
@@ -286,7 +285,7 @@ def test_a_queue_whose_claims_reach_a_bound_keeps_its_share_unless_it_is_searchi
         return RoundResult(rows, stops, {})
 
     for _ in range(1000):
-        shares = divide(101, 1, state.due(), 100_000)
+        shares = divide(101, 1, state.queues.due(time.monotonic()), 100_000)
         state.request(SimpleNamespace(run_round=run_round), shares, Round({}))
     assert jobs["a"] / jobs.total() == pytest.approx(share, abs=0.02)
 
@@ -298,7 +297,7 @@ def test_a_round_makes_no_call_for_each_queue_that_waits_for_its_turn(local):
         with ExitStack() as stack:
             stack.callback(sys.setprofile, sys.getprofile())
             sys.setprofile(lambda frame, event, argument: events.update([event]))
-            divide(5, 5, simulation.state.due(), 0)
+            divide(5, 5, simulation.state.queues.due(time.monotonic()), 0)
         return events["call"]
 
     assert calls(500) < 250

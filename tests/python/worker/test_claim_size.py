@@ -1,29 +1,12 @@
-"""How Worker shares its capacity between competing queues, and limits the size of a claim."""
+"""A consumer reduces the size of its claims after an error."""
 
 from __future__ import annotations
 
-import time
 from typing import Any
 
 import pytest
 
-from alkstore import JobHandle, RawJson, StopToken, Store, Worker
-
-
-def test_queues_take_turns_when_there_is_capacity_for_one_job(store: Store) -> None:
-    done: list[str] = []
-    stop = StopToken()
-
-    def handle(job: JobHandle) -> None:
-        time.sleep(0.005)
-        done.append(job.queue)
-        if len(done) == 30:
-            stop.set()
-
-    for queue, jobs in (("a", 100), ("b", 10), ("c", 10)):
-        store.queue(queue).enqueue_batch(range(jobs))
-    Worker(store, dict.fromkeys("abc", handle), prefetch=0, stop=stop).run()
-    assert "".join(done) == "abc" * 10
+from alkstore import RawJson, StopToken, Store
 
 
 @pytest.mark.slow
