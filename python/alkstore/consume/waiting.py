@@ -27,6 +27,9 @@ from ..observer import AwaitedJob, current_handler
 
 # The interval between the reads of a wait is this share of its age, within these bounds.
 _INTERVAL_SHARE, _MIN_INTERVAL_S, _MAX_INTERVAL_S = 0.05, 0.02, 0.5
+# A parent's status counts its remaining children, so it is read less often while there are many.
+# Workers do not finish children this fast. The maximum limits how late a cancellation is seen.
+_INTERVAL_PER_CHILD_S, _MAX_BATCH_INTERVAL_S = 20e-6, 4.0
 _RETRY_S = 0.2  # the shortest interval after an error
 # After a statement the thread rests for a multiple of its duration, within these bounds. Otherwise
 # a steady arrival of new waits would keep the database busy.
@@ -148,6 +151,9 @@ class _Waiter:
         shortest_s = _RETRY_S if isinstance(found, Exception) else _MIN_INTERVAL_S
         age_s = read_at - self._started_at
         interval_s = min(max(age_s * _INTERVAL_SHARE, shortest_s), _MAX_INTERVAL_S)
+        if isinstance(found, Status) and found.batch and found.batch.state == "waiting":
+            draining_s = found.batch.remaining * _INTERVAL_PER_CHILD_S
+            interval_s = max(interval_s, min(draining_s, _MAX_BATCH_INTERVAL_S))
         self.due_at = min(read_at + interval_s, self.deadline)
         self.ready_at = min(read_at + interval_s / 2, self.deadline)
 

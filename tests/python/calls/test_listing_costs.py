@@ -1,4 +1,4 @@
-"""The cost of a page of live jobs does not grow with the backlog."""
+"""The cost of a listing does not grow with the jobs that it leaves out."""
 
 from __future__ import annotations
 
@@ -8,7 +8,8 @@ from contextlib import closing
 import psycopg
 import pytest
 
-from alkstore.calls import listings
+from alkstore.calls import Round, listings
+from tests.python.helpers.tiers import on_sqlite
 
 
 def cost(target, listing):
@@ -57,3 +58,38 @@ def test_a_page_costs_the_same_with_ten_times_the_backlog(store, target):
     for (before, _), (after, found) in zip(measure(10_000), measure(90_000), strict=True):
         assert found == 5
         assert after <= 2 * before + 50
+
+
+@pytest.mark.slow
+@pytest.mark.sync_only
+def test_the_newest_dead_jobs_cost_the_same_among_ten_times_as_many(store, target):
+    def measure(added):
+        store.queue("q").enqueue_batch(range(added))
+        jobs = store.queue("q").claim_batch("w", added)
+        store._engine.run_round(Round({"q": [(job.id, 1, "fail", None, None) for job in jobs]}))
+        with store.transaction() as tx:
+            tx.connection.execute("ANALYZE")
+        return cost(target, store._calls.dead_jobs("q", 10))
+
+    (before, _), (after, found) = measure(300), measure(2700)
+    assert found == 10
+    assert after <= 2 * before + 10
+
+
+@on_sqlite
+@pytest.mark.sync_only
+def test_the_tenants_of_other_queues_cost_nothing(store, target):
+    def look_for_jobs(execute):
+        assert execute(store._calls.next_due("m")) is None
+        return execute(store._calls.active_tenants(["m"]))
+
+    def measure(tenants):
+        with store.transaction() as tx:
+            for tenant in range(tenants):
+                for other in "az":
+                    store.queue(other).tenant(tenant).enqueue(1, delay_s=tenant % 2 * 600, tx=tx)
+        return cost(target, look_for_jobs)
+
+    store.queue("m").tenant("own").enqueue(1)
+    steps, _ = measure(10)
+    assert measure(100) == (steps, 1)

@@ -6,6 +6,7 @@ import asyncio
 import multiprocessing
 import threading
 from concurrent.futures import ThreadPoolExecutor
+from dataclasses import replace
 from urllib.parse import urlsplit
 
 import pytest
@@ -116,6 +117,24 @@ def test_a_long_wait_polls_less_often(store, queue):
     for age_s, interval_s in [(0, 0.02), (2, 0.1), (3600, 0.5)]:
         waiter.record(started_at + age_s, status, is_final=False)
         assert waiter.due_at - started_at - age_s == pytest.approx(interval_s, abs=1e-4)
+
+
+def test_a_larger_batch_is_counted_less_often(store, queue):
+    parent, child = queue.enqueue_batch([1, 2])
+    queue.add_children(parent, "q", [child])
+    status = queue.get_status(parent)
+
+    def reads_in_five_seconds(children):
+        found = replace(status, batch=replace(status.batch, remaining=children))
+        waiter, reads = waiting._Waiter("q", parent, None, lambda: None), 0
+        ends_at = waiter.due_at + 4.99
+        while waiter.due_at < ends_at:
+            waiter.record(waiter.due_at, found, is_final=False)
+            reads += 1
+        return reads
+
+    # However large the batch is, a second read sees a cancellation in time.
+    assert [*map(reads_in_five_seconds, [5000, 50_000, 2_000_000])] == [39, 5, 2]
 
 
 @pytest.mark.slow

@@ -53,7 +53,11 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a/tenant=b', '
 --> 1
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
 --> q/tenant=a/tenant=b
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
+--> q/tenant=a/tenant=b
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q/tenant=a' ORDER BY tenant_queue;
+--> (no rows)
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q/tenant=a') ORDER BY 1;
 --> (no rows)
 SELECT queue, tenant FROM alkstore_tenant_stats WHERE NOT paused;
 --> q|a/tenant=b
@@ -215,7 +219,11 @@ INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q:Tenant=a', '1
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('qq/tenant=a', '1', 5);
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
 --> (no rows)
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
+--> (no rows)
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q%' ORDER BY tenant_queue;
+--> (no rows)
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q%') ORDER BY 1;
 --> (no rows)
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenantĽ', 'w', 1) RETURNING (SELECT count(*) FROM alkstore_claimed);
@@ -233,17 +241,27 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('r/tenant=a', '1');
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
 --> q/tenant=a
 --> q/tenant=c
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
+--> q/tenant=a
+--> q/tenant=c
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 2) RETURNING (SELECT count(*) FROM alkstore_claimed);
 --> 2
 UPDATE test_clock SET now = now + 6;
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
 --> (no rows)
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
+--> (no rows)
 UPDATE test_clock SET now = now + 4;
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
+--> q/tenant=b
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
 --> q/tenant=b
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1');
 UPDATE test_clock SET now = now + 291;
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
+--> q/tenant=a
+--> q/tenant=b
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
 --> q/tenant=a
 --> q/tenant=b
 
@@ -253,6 +271,8 @@ INSERT INTO alkstore_enqueue(queue, payload, delay_s, expires_s) VALUES ('q/tena
 INSERT INTO alkstore_enqueue(queue, payload, delay_s) VALUES ('q/tenant=b', '1', 2);
 UPDATE test_clock SET now = now + 10;
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
+--> q/tenant=b
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
 --> q/tenant=b
 
 -- [active-tenants] a pause hides a tenant, and a limit does not
@@ -267,8 +287,12 @@ INSERT INTO alkstore_pause(queue) VALUES ('q/tenant=b');
 INSERT INTO alkstore_pause(queue) VALUES ('q/tenant=c');
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
 --> q/tenant=a
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
+--> q/tenant=a
 INSERT INTO alkstore_pause(queue) VALUES ('q');
 SELECT tenant_queue FROM alkstore_active_tenants WHERE queue = 'q' ORDER BY tenant_queue;
+--> (no rows)
+SELECT tenant_queue FROM __alkstore_active_tenants_of WHERE queues = json_array('q') ORDER BY 1;
 --> (no rows)
 
 -- [active-tenants] the names can be read in pages
