@@ -5,7 +5,6 @@ from __future__ import annotations
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy
-from itertools import accumulate, zip_longest
 from operator import add
 from time import monotonic
 from typing import Any
@@ -36,6 +35,25 @@ _TASK_TOTALS = """
 SELECT queue, task, sum(done), sum(retried), sum(failed),
   sum(CAST(took_ms AS double precision)), sum(CAST(waited_ms AS double precision))
 FROM alkstore.task_activity WHERE task <> '(other)' GROUP BY queue, task ORDER BY queue, task"""
+
+# A served queue has 1,440 rows of activity, so the database adds them up. Each result has a queue,
+# an index n, and the sums of element n of `_OUTCOMES`, `waited` and `took`. PostgreSQL reads the
+# view only once, because a router fetches all its rows from the shards each time.
+_POSTGRES_TOTALS = """
+SELECT a.queue, h.n - 1, sum(h.outcomes), sum(h.waited), sum(h.took)
+FROM alkstore.activity a, unnest(ARRAY[a.done, a.retried, a.failed], a.waited, a.took)
+  WITH ORDINALITY h (outcomes, waited, took, n)
+GROUP BY 1, 2"""
+_SQLITE_TOTALS = """
+SELECT queue, h.key, h.value, 0, 0 FROM (
+  SELECT queue, json_array(total(done), total(retried), total(failed)) AS outcomes
+  FROM alkstore.activity GROUP BY queue), json_each(outcomes) h
+UNION ALL
+SELECT queue, h.key, 0, total(h.value), 0 FROM alkstore.activity, json_each(waited) h
+WHERE h.value > 0 GROUP BY 1, 2
+UNION ALL
+SELECT queue, h.key, 0, 0, total(h.value) FROM alkstore.activity, json_each(took) h
+WHERE h.value > 0 GROUP BY 1, 2"""
 
 
 class MetricsCollector(Collector):
@@ -76,12 +94,12 @@ def read_metrics(
     with views.snapshot():
         now, queues = views.stats()
         _, workers = views.workers()
-        _, activity = views.activity()
+        activity = _activity_totals(views)
         _, streams = views.streams()
         tasks = [*views.rows(_TASK_TOTALS, ())] if views.can_read("task_activity") else []
         findings = (doctor or ScrapedFindings()).read(views, deadline)
     # A queue that is now empty keeps its time series, with zeros.
-    stats = {row["queue"]: EMPTY_STATS for row in activity} | {row["queue"]: row for row in queues}
+    stats = dict.fromkeys(activity, EMPTY_STATS) | {row["queue"]: row for row in queues}
     kinds = Counter((row["severity"], row["finding"]) for row in findings)
     return [
         *_queue_gauges(now, stats, workers),
@@ -223,17 +241,25 @@ def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
     )
 
 
-def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:
+def _activity_totals(views: Views) -> dict[str, Row]:
+    """Return each base queue's `outcomes`, `waited` and `took`, as counts by index."""
+    totals = defaultdict[str, Row](lambda: defaultdict(Counter))
+    sql = _POSTGRES_TOTALS if views.is_postgres else _SQLITE_TOTALS
+    for queue, index, *counts in views.rows(sql, ()):
+        row = totals[base_queue(queue)]  # a custom worker may check in for a tenant
+        for column, count in zip(("outcomes", "waited", "took"), counts, strict=True):
+            row[column][index] += int(count or 0)
+    return dict(sorted(totals.items()))
+
+
+def _attempt_metrics(activity: dict[str, Row]) -> Iterator[Metric]:
     """Yield the counters and histograms of all attempts that workers have ever reported."""
-    queues: dict[str, list[Row]] = defaultdict(list)
-    for row in activity:
-        queues[row["queue"]].append(row)
     attempts = CounterMetricFamily(
         "alkstore_attempts", "Number of finished attempts, by outcome.", labels=("queue", "outcome")
     )
-    for queue, rows in queues.items():
-        for outcome in _OUTCOMES:
-            attempts.add_metric(_label_values(queue, outcome), sum(row[outcome] for row in rows))
+    for queue, row in activity.items():
+        for index, outcome in enumerate(_OUTCOMES):
+            attempts.add_metric(_label_values(queue, outcome), row["outcomes"][index])
     yield attempts
     for column, bounds, name, help_text in (
         (
@@ -245,8 +271,8 @@ def _attempt_metrics(activity: Sequence[Row]) -> Iterator[Metric]:
         ("took", _RUN_TIME_BUCKETS, "alkstore_handler_seconds", "Handler run time per attempt."),
     ):
         histogram = HistogramMetricFamily(name, help_text, labels=("queue",))
-        for queue, rows in queues.items():
-            buckets = _buckets([row[column] for row in rows], bounds)
+        for queue, row in activity.items():
+            buckets = _buckets(row[column], bounds)
             histogram.add_metric(_label_values(queue), buckets, sum_value=None)
             # The database stores no sum, and without one the client library omits the count.
             [label] = _label_values(queue)
@@ -277,11 +303,10 @@ def _task_counters(totals: Iterable[Sequence[Any]]) -> list[Metric]:
     return [attempts, took, waited]
 
 
-def _buckets(counts: Sequence[Sequence[int]], bounds: range) -> list[tuple[str, float]]:
-    """Merge histograms into Prometheus buckets, which are cumulative."""
-    cumulative = [*accumulate(map(sum, zip_longest(*counts, fillvalue=0)))] or [0]
-    buckets = [(str(2**n / 1000), cumulative[min(n, len(cumulative) - 1)]) for n in bounds]
-    return [*buckets, ("+Inf", cumulative[-1])]
+def _buckets(counts: Counter[int], bounds: range) -> list[tuple[str, float]]:
+    """Convert a histogram to Prometheus buckets, which are cumulative."""
+    buckets = [(str(2**n / 1000), sum(counts[index] for index in range(n + 1))) for n in bounds]
+    return [*buckets, ("+Inf", counts.total())]
 
 
 def _gauge(
