@@ -16,7 +16,15 @@ from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
 import pytest
-from pydantic import AfterValidator, BaseModel, ConfigDict, Field, SecretStr, computed_field
+from pydantic import (
+    AfterValidator,
+    BaseModel,
+    ConfigDict,
+    Field,
+    JsonValue,
+    SecretStr,
+    computed_field,
+)
 from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload, RawJson
@@ -371,3 +379,47 @@ def test_a_decorated_function_keeps_its_annotations(app):
     awaited.enqueue(Color.RED)
     drain(app)
     assert received == ["wrapper", ID, "wrapper", Color.RED]
+
+
+def test_an_iterator_is_refused_unread_because_it_may_be_endless(declare):
+    numbers = iter(range(100))
+    for annotation, value, path in (
+        (Any, numbers, "value"),
+        (Iterable[int], numbers, "value"),
+        (Any, {"key": [1, numbers]}, r"value\[\*\]\[1\]"),
+        (Any, {numbers}, "value"),
+        (Loose, Loose(numbers), r"value\.value"),
+    ):
+        with pytest.raises(InvalidPayload, match=f"{path} is an iterator"):
+            declare(annotation)[1].enqueue(value)
+    assert next(numbers) == 0
+
+
+def test_an_iterator_that_is_not_stored_is_accepted(declare):
+    shared = iter(range(3))
+
+    class Numbered(BaseModel):
+        numbers: Any = Field(default_factory=lambda: shared, exclude=True)
+
+    for annotation, value, expected in (
+        (Annotated[Iterable[int], AfterValidator(list)], iter([1, 2]), [1, 2]),
+        (Numbered, Numbered(), Numbered()),
+    ):
+        app, task, received = declare(annotation)
+        task.enqueue(value)
+        drain(app, queues=[task.queue])
+        assert received == [expected]
+
+
+@pytest.mark.parametrize("annotation", [Any, JsonValue])
+def test_deep_nesting_is_named_as_the_cause(declare, annotation):
+    def nested(levels):
+        return functools.reduce(lambda inner, _: [inner], range(levels), 1)
+
+    _, task, _ = declare(annotation)
+    task.enqueue(nested(199))
+    cycle = []
+    cycle += cycle, cycle
+    for value in (nested(200), nested(300), nested(5000), cycle):
+        with pytest.raises(InvalidPayload, match="value contains itself, or is nested too deeply"):
+            task.enqueue(value)
