@@ -14,12 +14,12 @@ from types import SimpleNamespace
 from unittest import mock
 
 from asgiref.sync import async_to_sync
-from django.db import transaction
+from django.db import connection, transaction
 from django.test import SimpleTestCase, TestCase, TransactionTestCase, override_settings
 
 import alkstore.django.tasks
 import alkstore.tasks
-from alkstore import AlkstoreError, InvalidName, InvalidOption
+from alkstore import AlkstoreError, InvalidName, InvalidOption, InvalidPayload
 from alkstore.django import store
 from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.framework import task_enqueued
@@ -426,3 +426,29 @@ class InAutocommitMode(TransactionTestCase):
             with self.assertRaises(InvalidOption):
                 call()
         assert enqueued(store, "default") == []
+
+    def test_an_iterator_and_deep_nesting_are_refused(self):
+        numbers, deep = iter(range(3)), []
+        with self.assertRaisesRegex(TypeError, "Unsupported type"):
+            part.enqueue(numbers)
+        assert next(numbers) == 0
+        for _ in range(5000):
+            deep = [deep]
+        with self.assertRaisesRegex(InvalidPayload, "nested too deeply"):
+            part.enqueue(deep)
+
+    def test_a_long_write_lock_is_compared_with_djangos_timeout(self):
+        if connection.vendor != "sqlite":
+            return
+        calls = [part.prepare("x" * 250_000)]
+        for call in (
+            whole.after(calls).enqueue,
+            partial(async_to_sync(part.aenqueue_batch), calls),
+        ):
+            with (
+                mock.patch.dict(connection.settings_dict["OPTIONS"], timeout=3),
+                mock.patch("alkstore.calls.bulk.monotonic", side_effect=[0, 2]),
+                self.assertLogs("alkstore", "WARNING") as logs,
+            ):
+                call()
+            assert "busy timeout of 3 s" in logs.output[0]
