@@ -2584,6 +2584,7 @@ BEGIN
       EXIT;
     END IF;
     -- Each index has its own scan. In a merged one, every name of one index would pass the same dead entries of the other.
+    -- NOT IN builds a hash table, whereas <> ALL would search the array for each name.
     WITH RECURSIVE ready (name, expires_at) AS (
       (SELECT j.queue, j.expires_at FROM @alkstore@._job j WHERE j.ready AND j.queue >= first AND j.queue < bound AND j.due_at <= moment
        ORDER BY j.queue LIMIT 1)
@@ -2603,10 +2604,10 @@ BEGIN
     FROM (
       SELECT t.name, bool_and((t.expires_at < moment) IS TRUE) AS has_expired
       FROM (
-        (SELECT r.name, r.expires_at FROM ready r WHERE r.name <> ALL (paused) LIMIT n)
+        (SELECT r.name, r.expires_at FROM ready r WHERE r.name NOT IN (SELECT unnest(paused)) LIMIT n)
         UNION ALL
         (SELECT d.name, (SELECT j.expires_at FROM @alkstore@._job j WHERE j.queue = d.name AND NOT j.ready ORDER BY j.due_at LIMIT 1)
-         FROM due d WHERE d.due_at <= moment AND d.name <> ALL (paused) LIMIT n)) t
+         FROM due d WHERE d.due_at <= moment AND d.name NOT IN (SELECT unnest(paused)) LIMIT n)) t
       GROUP BY t.name ORDER BY t.name LIMIT n) c;
     doubtful := ARRAY(SELECT d.name FROM unnest(doubtful) d (name) WHERE NOT @alkstore@._has_backlog(d.name, moment));
     expired := expired || doubtful;
@@ -12232,11 +12233,14 @@ Example:
 -- This works like limit_usage. It looks for a backlog only if a limit is used up, because the search may pass the jobs of paused
 -- tenants and, if no job is ready, the index entries of delayed ones. With IS NULL in place of coalesce, a planner without statistics
 -- would expect a single job, and sort the whole backlog.
+--
+-- left_out has the names as the keys of an object, so each job costs a binary search instead of a pass over an array.
+-- Testing it with IS NULL, or using NOT IN, would also lower the estimate and cause that sort.
 CREATE OR REPLACE VIEW @alkstore@.shared_limits AS
 SELECT
   l.base AS queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s, u.slots_in_use,
   CASE
-    WHEN l.base = ANY (l.left_out) OR (
+    WHEN l.left_out -> l.base = 'true' OR (
       u.slots_in_use >= l.concurrency OR greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now)) IS NOT TRUE
     THEN NULL
     WHEN coalesce(
@@ -12249,18 +12253,21 @@ SELECT
          AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, j.due_at LIMIT 1),
       (SELECT true FROM @alkstore@._job j
-       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
+       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>'
+         AND l.left_out -> j.queue IS DISTINCT FROM 'true'
          AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
       (SELECT true FROM @alkstore@._job j
-       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>' AND j.queue <> ALL (l.left_out)
+       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>'
+         AND l.left_out -> j.queue IS DISTINCT FROM 'true'
          AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
        ORDER BY j.queue, j.due_at LIMIT 1))
     THEN CASE WHEN u.slots_in_use >= l.concurrency THEN 'concurrency' ELSE 'rate' END
   END AS held_by
 FROM (
-  SELECT q.*, (q.base || '/tenant=__alkstore_notices')
-    || ARRAY(SELECT p.queue FROM @alkstore@._paused_queue p WHERE p.queue >= q.base AND p.queue < q.base || '/tenant>') AS left_out
+  SELECT q.*, jsonb_build_object(q.base || '/tenant=__alkstore_notices', true) || (
+    SELECT coalesce(jsonb_object_agg(p.queue, true), '{}') FROM @alkstore@._paused_queue p
+    WHERE p.queue >= q.base AND p.queue < q.base || '/tenant>') AS left_out
   FROM (
     SELECT substr(s.queue, 19) AS base, s.concurrency, s.rate, s.per_s, s.next_tick, s.held, s.reopens_at
     FROM @alkstore@._queue_limit s WHERE s.queue > '__alkstore_shared_' AND s.queue < '__alkstore_shared`') q  -- the character after _
