@@ -38,10 +38,18 @@ exit status:
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command and return the exit status."""
+    return execute(parse(sys.argv[1:] if arguments is None else arguments))
+
+
+def parse(arguments: Sequence[str]) -> argparse.Namespace:
+    """Prepare the standard streams, and parse a command line. Exits after help or a usage error."""
     _replace_closed_streams()
     escape_unencodable()
-    arguments = sys.argv[1:] if arguments is None else arguments
-    options = _parser_of(_modules_for(arguments)).parse_args(arguments)
+    return _parser_of(_modules_for(arguments)).parse_args(arguments)
+
+
+def execute(options: argparse.Namespace) -> int:
+    """Run a parsed command, print its output or its error, and return the exit status."""
     try:
         try:
             has_scope = getattr(options, "queue", None) is not None or "spans_queues" in options

@@ -1,0 +1,57 @@
+"""`manage.py alkstore`: runs the command line on the project's database."""
+
+from __future__ import annotations
+
+import sys
+from argparse import REMAINDER, ArgumentParser
+from contextlib import redirect_stderr, redirect_stdout
+from typing import Any
+
+from django.core.exceptions import ImproperlyConfigured
+from django.core.management.base import BaseCommand, CommandError, CommandParser
+
+from ....cli.main import execute, parse
+from ...database import target
+
+_ALTERNATIVES = {
+    "worker": "worker runs the tasks of an App: for Django's tasks, use manage.py alkstore_worker",
+    "move": "move takes two databases: run alkstore move without manage.py",
+}
+
+
+class Command(BaseCommand):
+    help = "Run an alkstore command, such as doctor, on the project's database."
+    requires_system_checks = ()  # they would change the output, and doctor must run when they fail
+
+    def create_parser(self, prog_name: str, subcommand: str, **kwargs: Any) -> CommandParser:
+        kwargs |= {"add_help": False, "allow_abbrev": False}
+        return super().create_parser(prog_name, subcommand, **kwargs)
+
+    def add_arguments(self, parser: CommandParser) -> None:
+        parser.add_argument("-h", "--help", action="store_true", help="list the commands")
+        parser.add_argument("args", nargs=REMAINDER, help="the command and its arguments")
+
+    def handle(self, *args: str, **options: Any) -> None:
+        arguments = ["--help"] if options["help"] else _without_django_options(args)
+        if arguments and arguments[0] in _ALTERNATIVES:
+            raise CommandError(_ALTERNATIVES[arguments[0]], returncode=2)
+        with (
+            redirect_stdout(options.get("stdout") or sys.stdout),  # from call_command()
+            redirect_stderr(options.get("stderr") or sys.stderr),
+        ):
+            parsed = parse(arguments)
+            parsed.project_database = target
+            try:
+                status = execute(parsed)
+            except ImproperlyConfigured as error:
+                raise CommandError(error) from error
+        if status:
+            sys.exit(status)
+
+
+def _without_django_options(arguments: tuple[str, ...]) -> list[str]:
+    """Django has already applied these two, wherever they stand."""
+    parser = ArgumentParser(add_help=False, allow_abbrev=False)
+    parser.add_argument("--settings")
+    parser.add_argument("--pythonpath")
+    return parser.parse_known_args(arguments)[1]
