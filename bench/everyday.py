@@ -59,7 +59,9 @@ SECTIONS = {
     "quiet": Section("2 jobs/s, one worker", QUIET, side_by_side=True),
     "steady": Section("50 jobs/s, four workers", STEADY),
     "busy-app": Section(
-        "2 jobs/s beside 500 commits/s", QUIET._replace(workers=4, commits=500), ("SQLite",)
+        "2 jobs/s beside 500 commits/s, four workers",
+        QUIET._replace(workers=4, commits=500),
+        ("SQLite",),
     ),
     "threads": Section("5 ms tasks in threads", None),
     "mixed": Section("Mixed lengths, 30 jobs/s", Scenario(4, 1, partial(mixed.steady, rate=30))),

@@ -1,4 +1,4 @@
-"""The Django project of `python -m bench command`: its settings, its task and its manage.py."""
+"""The Django project of `python -m bench command`: its settings, its tasks and its manage.py."""
 
 import os
 from importlib import import_module
@@ -6,9 +6,12 @@ from importlib import import_module
 import django
 from django.conf import settings
 from django.core.management import execute_from_command_line
+from django.db import connection
 from psycopg.conninfo import conninfo_to_dict
 
 from bench.programs.command_marks import count_task
+
+CONN_MAX_AGE = int(os.environ.get("BENCH_CONN_MAX_AGE", 0))
 
 
 def database(url: str) -> dict[str, object]:
@@ -21,7 +24,7 @@ def database(url: str) -> dict[str, object]:
 
 
 settings.configure(
-    DATABASES={"default": database(os.environ["BENCH_URL"])},
+    DATABASES={"default": database(os.environ["BENCH_URL"]) | {"CONN_MAX_AGE": CONN_MAX_AGE}},
     INSTALLED_APPS=["alkstore.django"],
     TASKS={"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}},
 )
@@ -33,5 +36,11 @@ def job(at: float) -> None:
     count_task()
 
 
-job = framework.task(job)
+def query(at: float) -> None:
+    with connection.cursor() as cursor:
+        cursor.execute("SELECT 1")
+    count_task()
+
+
+job, query = framework.task(job), framework.task(query)
 execute_from_command_line()
