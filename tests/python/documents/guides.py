@@ -49,6 +49,11 @@ def read(name: str, *kinds: str) -> str:
     return text + grants_for(f"../{name}.md")
 
 
+def section(name: str, heading: str) -> str:
+    """Return the text of a page from a heading to the next one."""
+    return (DOCS / f"{name}.md").read_text().split(f"# {heading}\n")[1].partition("\n##")[0]
+
+
 def grants_for(link: str) -> str:
     """Return the grants in those table rows of operations/roles.md that contain a link."""
     rows = re.findall(rf"^\|.*\({re.escape(link)}.*", ROLES.read_text(), re.MULTILINE)

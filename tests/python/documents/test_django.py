@@ -1,4 +1,4 @@
-"""The examples of docs/guides/django.md match tested code, and the other Django guides run."""
+"""The examples of docs/guides/django.md match tested code, and those of django-recipes.md run."""
 
 from __future__ import annotations
 
@@ -69,9 +69,16 @@ assert queue.workers() == []
 
 
 def test_the_examples_of_results_and_middleware_run(tmp_path: Path) -> None:
-    pages = read("guides/django-results", "python") + read("guides/django-middleware", "python")
+    pages = read("guides/django-recipes", "python")
     # test_django_tenants.py runs this section, which needs another project.
     pages = re.sub(r"(?s)## Run tasks in a django-tenants schema.*?(?=\n## )", "", pages)
     django_project(pages + LISTS + LANGUAGE, tmp_path)
     commands = "python manage.py migrate; python manage.py shell -c 'import session'"
     assert "['de', False]" in run_with_log(f"unset PGDATABASE; {commands}", tmp_path)
+
+
+def test_the_commands_inspect_the_projects_database(tmp_path: Path) -> None:
+    [commands] = (text for _, text in BLOCK.findall(PAGE) if "manage.py alkstore " in text)
+    django_project("", tmp_path)
+    script = f"set -e; unset PGDATABASE; python manage.py migrate\n{commands}echo finished"
+    assert "finished" in run_with_log(script, tmp_path)

@@ -172,7 +172,7 @@ shop.app.worker(burst=True, concurrency=2).run()
 @pytest.fixture
 def check(empty_pg_url, tmp_path, monkeypatch):
     """Run a program in a new project, and compare the notes in each schema."""
-    page = read("guides/django-middleware", "python")
+    page = read("guides/django-recipes", "python")
     setting, middleware = (each for each in blocks(page, "python") if "pass_schema" in each)
     login = {key.upper(): value for key, value in conninfo_to_dict(empty_pg_url).items()}
     login["NAME"] = login.pop("DBNAME")

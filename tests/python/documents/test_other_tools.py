@@ -1,4 +1,4 @@
-"""The risks in docs/guides/other-tools.md are real, and its recipes avoid them."""
+"""The manual's warnings about other database tools are true, and its recipes work."""
 
 from __future__ import annotations
 
@@ -13,13 +13,19 @@ import pytest
 
 import alkstore
 from tests.harness.releases import installer
-from tests.python.documents.guides import read
+from tests.python.documents.guides import section
 from tests.python.helpers.manual import blocks, run, run_python
 from tests.python.helpers.manual import checkout as checkout
 
 pytestmark = pytest.mark.slow
 
-PAGE = read("guides/other-tools", "python", "sh", "sql", "text")
+PAGE = (
+    section("guides/migrations", "Table rebuilds on SQLite")
+    + section("guides/migrations", "Tools that compare or parse schemas")
+    + section("guides/installation", "Supabase's Security Advisor")
+    + section("operations/upgrades", "Undo an upgrade on PostgreSQL")
+    + section("operations/scaling", "pgloader")
+)
 TRIGGER, READERS_TEST = blocks(PAGE, "python")
 
 # Each program makes a column NOT NULL. The page's line for its tool replaces {recreate}.

@@ -5,13 +5,14 @@ from __future__ import annotations
 import itertools
 import os
 import re
+import shlex
 
 import psycopg
 import pytest
 from psycopg import sql
 
 from alkstore.engines.installers import installer
-from tests.python.helpers.manual import ROOT, blocks
+from tests.python.helpers.manual import ROOT, blocks, run
 
 pytestmark = pytest.mark.slow
 
@@ -44,6 +45,7 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
         try:
             for block in examples:
                 text = block.replace("DATABASE app", f"DATABASE {database}")
+                text = text.replace("TO admin;", f"TO {connection.info.user};")
                 text = re.sub(rf"\b({'|'.join(ROLES)})\b", rf"\1_{number}", text)
                 connection.execute(text.replace(INSTALL, installer("postgres")).encode())
             for role, call in (
@@ -67,6 +69,21 @@ def test_every_statement_runs(empty_pg_url: str) -> None:
             for role in ROLES:
                 connection.execute(f"DROP OWNED BY {role}_{number} CASCADE".encode())
                 connection.execute(f"DROP ROLE {role}_{number}".encode())
+
+
+def test_the_job_table_shrinks_and_keeps_its_claims(pg_url: str) -> None:
+    [command] = blocks(read("operations/postgres.md"), "sh")
+    size = "SELECT pg_total_relation_size('alkstore._job')"
+    with psycopg.connect(pg_url, autocommit=True) as db:
+        with db.transaction(force_rollback=True):  # leaves dead rows that no snapshot can keep
+            db.execute("SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 5000)")
+        db.execute("SELECT alkstore.enqueue('q', '2')")
+        [claim] = db.execute("SELECT job_id, attempt FROM alkstore.claim('q', 'w')")
+        [(before,)] = db.execute(size)
+        run(command.replace("psql app", f"psql -X {shlex.quote(pg_url)}"))
+        [(after,)] = db.execute(size)
+        assert after < before / 4
+        assert db.execute("SELECT alkstore.ack('q', %s, %s)", claim).fetchall() == [(True,)]
 
 
 @pytest.mark.parametrize("page", [*PAGES, "operations/failover.md", "operations/sqlite.md"])
