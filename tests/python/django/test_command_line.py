@@ -1,7 +1,5 @@
 """`manage.py alkstore` is the command line, on the project's database."""
 
-# ruff: noqa: F401, F811
-
 import subprocess
 
 import pytest
@@ -10,6 +8,8 @@ import alkstore
 from tests.python.helpers.commands import run
 from tests.python.helpers.django_example import database, manage, output, python
 from tests.python.helpers.tiers import on_sqlite
+
+__all__ = ["database", "manage", "python"]  # fixtures
 
 
 @pytest.fixture
