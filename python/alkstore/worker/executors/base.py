@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import logging
 import os
 import sqlite3
 import sys
@@ -24,6 +25,7 @@ from ..outcomes import (
     Retry,
     Snooze,
     is_final_error,
+    next_step,
     outcome_of,
     outcome_of_interruption,
     outcome_of_lost_claim,
@@ -33,6 +35,8 @@ from ..outcomes import (
 )
 from ..state import STUCK_S as STUCK_S
 from ..state import Caller, Settings, Shutdown
+
+log = logging.getLogger("alkstore")
 
 SIGNAL_DELAY_S = 1.0  # how much later than its descendants the worker may notice a signal
 # The return codes after SIGHUP, SIGINT and SIGTERM, directly and as a shell reports them.
@@ -200,6 +204,7 @@ def holds_transaction(error: BaseException) -> bool:
 
 
 def cancelled_at_shutdown(claimed: ClaimedJob) -> Outcome:
+    log.warning("%s: the handler was cancelled at shutdown; %s", claimed, next_step(claimed))
     return outcome_of_interruption(claimed, "the handler was cancelled at shutdown")
 
 
