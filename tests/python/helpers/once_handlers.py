@@ -7,22 +7,23 @@ from functools import partial
 
 import alkstore
 from alkstore.worker import HandlerLookup, Route
-from tests.python.helpers.process_handlers import note
+from tests.python.helpers.process_handlers import note, notes
 
 may_return = threading.Event()
 
 
 def _begin(job):
     """Do what the payload says, and return the result of the job's method if that is called."""
+    is_first_run = job.payload not in notes("started")
     note("started", job.payload)
     match job.payload:
         case "raise":
             raise ConnectionError("reset")
         case "Retry":
             raise alkstore.Retry("later", 0)
-        case "Snooze" if job.attempt == 1:
+        case "Snooze" if is_first_run:
             raise alkstore.Snooze(0)
-        case "release(0)" if job.attempt == 1:
+        case "release(0)" if is_first_run:
             return job.release(0)
         case "release()":
             return job.release()
