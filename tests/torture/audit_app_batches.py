@@ -113,7 +113,8 @@ def check_counts(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     rows = {id: row for id, *row in history.final["batches"]}
     for job in parents(history):
         for call in job.named("get_progress"):
-            if call.result:
+            # A read sees its own transaction's cancels, which a rollback leaves out of the log.
+            if call.happened and call.result:
                 stats["counts of waiting batches"] += 1
                 if not are_possible(call.result, [ever_states(child) for child in job.children]):
                     yield f"get_progress of {job} returned {call.result}"

@@ -339,6 +339,18 @@ def test_a_cancelled_parent_is_deleted_last(script: Script, steps: str, findings
     assert script.findings() == findings
 
 
+@pytest.mark.parametrize("has_committed", [True, False, None])
+def test_counts_may_include_a_cancel_that_was_rolled_back(
+    script: Script, has_committed: bool | None
+) -> None:
+    script.enqueue("a", plan("b"))
+    script.call("get_progress", [1, 0, 0, 0, 1], id=1).happened = has_committed
+    script.complete(2, 1)
+    script.count(1, succeeded=1)
+    found = ["get_progress of job 1 (a) returned [1, 0, 0, 0, 1]"]
+    assert script.findings() == (found if has_committed else [])
+
+
 # -- Keys
 
 
