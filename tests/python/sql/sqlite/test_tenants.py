@@ -10,6 +10,8 @@ from typing import Any
 import pytest
 
 import alkstore
+from alkstore.calls import sqlite as sqlite_calls
+from alkstore.engines.installers import OLDEST_SCHEMA
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
@@ -67,6 +69,20 @@ def test_calls_that_change_nothing_write_nothing(tmp_path: Path) -> None:
         assert queue.sweep_expired() == (0, 0)
         assert queue.active_tenants() == ["full"]
         assert observer.execute("PRAGMA data_version").fetchall() == before
+
+
+def test_queue_reads_work_in_a_file_that_django_has_not_migrated() -> None:
+    with closing(sqlite3.connect(":memory:", isolation_level=None)) as database:
+
+        def execute(call):
+            return call.read(database.execute(call.sql, call.values).fetchall())
+
+        database.executescript(releases.installer(OLDEST_SCHEMA, "sqlite"))
+        enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES (?, '1')"
+        database.executemany(enqueue, [["q/tenant=b"], ["q/tenant=a"], ["other/tenant=c"]])
+        assert sqlite_calls.active_tenants(["q"])(execute) == ["q/tenant=a", "q/tenant=b"]
+        assert sqlite_calls.next_due("q")(execute) is None
+        assert sqlite_calls.dead_jobs("q", 1)(execute) == []
 
 
 def test_a_queue_inherits_limits_after_an_upgrade_from_0_11_0(tmp_path: Path) -> None:
