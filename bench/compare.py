@@ -1,6 +1,6 @@
 """Compares alkstore with other job queues on this machine.
 
-    python -m bench compare                     # 25 minutes
+    python -m bench compare                     # half an hour
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
     python -m bench compare graphile-worker --engine postgres --only throughput --only retries
@@ -8,9 +8,10 @@
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
-The contestants take turns at each exercise. After three rounds, only alkstore and its close rivals
-continue, for as many rounds as there is time. The results are saved after every round, and those of
-a run with all peers also go into docs/performance.md and bench/README.md.
+The contestants take turns at each exercise. After three rounds, or ten of throughput, only alkstore
+and its close rivals continue, for as many rounds as there is time. The results are saved after
+every round. A run with all peers completes the ten rounds even if time runs out, and also writes
+its results into docs/performance.md and bench/README.md.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -38,6 +39,7 @@ from bench.peers import PEERS, Peer
 FULL = Size(seconds=1, jobs=50_000, large_backlog=1_000_000, wake_ups=7)
 QUICK = Size(seconds=0.2, jobs=10_000, large_backlog=10_000, wake_ups=1)
 ROUNDS_OF_ALL = 3
+THROUGHPUT_ROUNDS = 10  # the README quotes it, and single ratios vary from 0.6 to 1.5
 STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
 
 
@@ -100,10 +102,10 @@ class Comparison:
             if note not in self._notes:
                 self._notes.append(note)
 
-    def run_round(self, number: int) -> None:
+    def run_round(self, number: int, only: Exercise | None = None) -> None:
         for database in self._databases.values():
             database.checkpoint()  # so that none starts during the round
-        for exercise in self._exercises:
+        for exercise in [only] if only else self._exercises:
             report.progress(f"round {number + 1}: {exercise.__name__}")
             for contestant in in_order(self._entrants(exercise, number), number):
                 peer = contestant.peer
@@ -123,7 +125,7 @@ class Comparison:
             for results in self._results.values()
             for metric in self._metrics[exercise] - STEADY
         ]
-        if number < ROUNDS_OF_ALL:
+        if number < (THROUGHPUT_ROUNDS if exercise is Contestant.throughput else ROUNDS_OF_ALL):
             # The best rivals so far continue even if they are slow, because the ratios use them.
             peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
             peers |= {each.peer for each in self._contestants if each.takes_part(exercise, number)}
@@ -188,4 +190,8 @@ def main() -> None:
             is_late = rounds >= args.min_rounds and time.monotonic() + round_s > deadline
             if args.quick or is_late or comparison.is_decided(rounds):
                 break
+        if complete:
+            for number in range(rounds, THROUGHPUT_ROUNDS):
+                comparison.run_round(number, only=Contestant.throughput)
+                text = comparison.publish(to_page=True)
     print(text)
