@@ -13,10 +13,16 @@ def protect_output() -> None:
     The streams are changed in place, because log handlers and Django already refer to them.
     """
     for stream in (sys.__stdout__, sys.__stderr__, sys.stdout, sys.stderr):
-        # The buffer is None if the application has moved it to another stream.
-        if isinstance(stream, io.TextIOWrapper) and stream.buffer and not stream.closed:
+        if isinstance(stream, io.TextIOWrapper) and _is_open(stream):
             _drop_failed_writes(getattr(stream.buffer, "raw", stream.buffer))  # -u has no buffer
             stream.reconfigure(line_buffering=True, errors="backslashreplace")
+
+
+def _is_open(stream: io.IOBase) -> bool:
+    try:
+        return not stream.closed
+    except ValueError:  # the application has moved the buffer to another stream
+        return False
 
 
 def _drop_failed_writes(file: Any) -> None:

@@ -132,7 +132,6 @@ def test_notify_and_listen_reject_invalid_arguments(store: Store) -> None:
         store.listen("prices", stop=cast("Any", threading.Event()))
 
 
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_listener_cannot_be_used_in_a_forked_child(store: Store) -> None:
     messages = store.listen("prices")
     store.notify("prices", 1)

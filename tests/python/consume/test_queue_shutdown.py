@@ -245,7 +245,6 @@ def in_a_child(act: Any) -> int:
 
 
 @pytest.mark.slow
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_consumers_work_in_parent_and_child_after_a_fork(
     queue: Queue, store: Store, target: str, seen: ConsumerSpy
 ) -> None:
@@ -267,7 +266,6 @@ def test_consumers_work_in_parent_and_child_after_a_fork(
         consumer.expect("from the child", "last")
 
 
-@pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 def test_a_consume_iterator_cannot_be_used_in_a_forked_child(
     queue: Queue, store: Store, engine: str, target: str
 ) -> None:

@@ -189,7 +189,6 @@ def test_closing_the_store_ends_its_waits(store, queue, wait_for, background, mo
         wait_for(store, "q", 1, 60)
 
 
-@pytest.mark.filterwarnings("ignore:.*multi-threaded:DeprecationWarning")
 def test_a_child_can_wait_after_a_fork_during_a_wait(store, queue, background, monkeypatch):
     reads = spy(monkeypatch, store)
     status = background(wait, store, "q", queue.enqueue(1), 60)
