@@ -69,6 +69,11 @@ async def echo_async(value, sleep_s=0):
     return value
 
 
+@task
+async def count_orders():
+    return await Order.objects.acount()
+
+
 @task_options(keep_result=False)
 @task
 def secret():
@@ -407,6 +412,13 @@ class Workers(TransactionTestCase):
         assert trace.startswith("Traceback")
         assert trace.endswith("    raise ERRORS[index]\nValueError: two\nlines\n")
         assert outcome(slow) == ("FAILED", 1, [TimeoutError])
+
+    def test_persistent_connections_do_not_keep_the_test_database_from_being_dropped(self):
+        """The thread of an async task outlives the worker. The drop follows the last test."""
+        result = count_orders.enqueue()
+        with patch.dict(connection.settings_dict, CONN_MAX_AGE=600):
+            self.work()
+        assert fresh(result).return_value == 0
 
     def test_child_processes_and_expired_jobs(self):
         lapsed = echo.enqueue()
