@@ -1,6 +1,6 @@
 """Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
 
-    python -m bench command --engine postgres    # under a minute for each engine
+    python -m bench command --engine postgres    # up to two minutes for each engine
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
 Each worker is a real process that drains a backlog of tasks and logs to a file.
