@@ -14,8 +14,10 @@ import os
 import struct
 import sys
 from collections import defaultdict
+from collections.abc import Callable
 from contextlib import suppress
 from threading import RLock
+from weakref import finalize
 
 try:
     import fcntl
@@ -24,6 +26,8 @@ try:
 except ImportError:
     CAN_KEEP_LOCKS = sys.platform == "win32"  # there, SQLite's own locks survive a copy
 
+# Linux's number on every architecture. fcntl lacks the name if Python was built for an old glibc.
+_F_OFD_SETLK = 37
 _SHARED_BYTE = 0x40000002  # of the database file
 _IN_USE_BYTE = 128  # of the -shm file
 _MAX_UNUSED_DESCRIPTORS = 32
@@ -78,7 +82,7 @@ class WalLocks:
             with _lock, suppress(OSError):
                 if sys.platform == "linux" and CAN_KEEP_LOCKS:
                     for byte, (path, file) in self._files.items():
-                        _set_lock(_open(path, file), byte, fcntl.F_OFD_SETLK, fcntl.F_RDLCK)
+                        _set_lock(_open(path, file), byte, _F_OFD_SETLK, fcntl.F_RDLCK)
                 self._is_held = all(file_id(path) == file for path, file in self._files.values())
         return self._is_held
 
@@ -93,6 +97,18 @@ class WalLocks:
                         _close_unused()
                     del _joined[self._pid, self._file]
 
+    def leave_with(self, connection: object) -> Callable[[], None]:
+        """Call `leave` once: from the returned function, or when the connection or program ends."""
+        pending = [self]
+
+        # The finalizer cannot be returned instead, because it does nothing in late exit handlers.
+        def leave_once() -> None:
+            with suppress(IndexError):
+                pending.pop().leave()
+
+        finalize(connection, leave_once)
+        return leave_once
+
     def _release(self) -> None:
         """Replace the locks with ordinary ones, which end with SQLite's last connection.
 
@@ -106,7 +122,7 @@ class WalLocks:
                         with suppress(OSError):
                             _set_lock(descriptor, byte, fcntl.F_SETLK, fcntl.F_RDLCK)
                     with suppress(OSError):  # a sandbox may not support this kind of lock
-                        _set_lock(descriptor, byte, fcntl.F_OFD_SETLK, fcntl.F_UNLCK)
+                        _set_lock(descriptor, byte, _F_OFD_SETLK, fcntl.F_UNLCK)
         self._is_held = False
 
 

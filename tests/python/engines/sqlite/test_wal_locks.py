@@ -13,6 +13,7 @@ from pathlib import Path
 import pytest
 
 import alkstore
+from alkstore.engines.sqlite import wal_locks
 from alkstore.engines.sqlite.connections import connected, switch_to_wal
 from tests.python.helpers.platforms import needs_linux
 
@@ -158,3 +159,60 @@ def test_a_child_its_parent_and_an_exit_handler_are_protected(path, uses_gevent)
             process.stdin.write(b"\n")
     assert process.returncode == 0
     assert not os.path.exists(f"{path}-wal")
+
+
+def test_the_locks_work_on_a_python_that_lacks_their_name(path, monkeypatch):
+    monkeypatch.delattr("fcntl.F_OFD_SETLK", raising=False)
+    with alkstore.open(path):
+        copy(path)
+        assert is_protected(path)
+    assert not os.path.exists(f"{path}-wal")
+
+
+def test_a_store_opens_if_the_kernel_refuses_the_locks(path, monkeypatch):
+    monkeypatch.setattr(wal_locks, "_F_OFD_SETLK", 9999)  # an unknown command, as in an old kernel
+    with alkstore.open(path) as store:
+        assert store.queue("q").enqueue(1) == 1
+        assert is_protected(path)  # by SQLite's own locks
+    assert not os.path.exists(f"{path}-wal")
+
+
+# The handler that is registered first runs last, after those of the weakref module.
+AT_EXIT = """
+import atexit, sys
+
+@atexit.register
+def enqueue():
+    global kept
+    {}
+
+import alkstore, django.conf, django.db
+database = {{"ENGINE": "alkstore.django.sqlite3", "NAME": sys.argv[1]}}
+django.conf.settings.configure(DATABASES={{"default": database}})
+django.setup()
+alkstore.open(sys.argv[1]).close()
+"""
+IN_DJANGO = """
+    statement = "INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1')"
+    django.db.connection.cursor().execute(statement)
+    django.db.close_old_connections()  # an idle connection takes the locks
+    django.db.connection.close()
+"""
+
+
+@pytest.mark.parametrize(
+    "statement",
+    [
+        "with alkstore.open(sys.argv[1]) as store: store.queue('q').enqueue(1)",
+        "alkstore.open(sys.argv[1]).queue('q').enqueue(1)",
+        "(kept := alkstore.open(sys.argv[1])).queue('q').enqueue(1)",
+        IN_DJANGO,
+    ],
+    ids=["closed", "dropped", "kept", "django"],
+)
+def test_a_connection_of_an_exit_handler_leaves_no_wal(path, statement):
+    command = [sys.executable, "-c", AT_EXIT.format(statement), path]
+    assert subprocess.run(command, capture_output=True, text=True).stderr == ""
+    assert os.listdir(path.parent) == [path.name]
+    with alkstore.open(path) as store:
+        assert store.queue("q").claim_one("w").payload == 1
