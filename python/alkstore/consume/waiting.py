@@ -80,9 +80,13 @@ async def await_job(
     waiter = _Waiter(queue, job_id, timeout_s, wake)
     with closing(_sleeps(store, waiter)) as sleeps:
         for sleep_s in sleeps:
-            with suppress(TimeoutError):
-                async with asyncio.timeout(sleep_s):
-                    await finished.wait()
+            # Before Python 3.11.3, asyncio.timeout() raises CancelledError in a task's clean-up.
+            timer = loop.call_later(sleep_s, finished.set)
+            try:
+                await finished.wait()
+            finally:
+                timer.cancel()
+            finished.clear()
     return _warn_if_unknown(queue, waiter.outcome())
 
 

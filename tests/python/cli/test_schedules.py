@@ -2,9 +2,12 @@
 
 from __future__ import annotations
 
+from datetime import UTC, datetime
+
 import pytest
 
 import alkstore
+from alkstore.ops import schedules
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import Command, feed, objects
 from tests.python.helpers.tiers import on_sqlite
@@ -147,3 +150,19 @@ nightly               host-2  now       in 1m 30s
         "acquired_at": "2001-09-09T01:46:50Z",
         "expires_at": "2001-09-09T01:48:20Z",
     }
+
+
+@on_sqlite
+def test_runs_after_2038_are_listed_on_a_32_bit_system(command, store, monkeypatch) -> None:
+    class With32Bits(datetime):
+        @classmethod
+        def fromtimestamp(cls, seconds, tz=None):
+            if seconds >= 2**31:
+                raise OverflowError("timestamp out of range for platform time_t")
+            return datetime.fromtimestamp(seconds, tz)
+
+    monkeypatch.setattr(schedules, "datetime", With32Bits)
+    store.set_schedule("renew", "@every 1h", "q", {}, start_at=datetime(2140, 1, 1, tzinfo=UTC))
+    status, output, _ = command("schedules", "--json")
+    assert (status, objects(output)[0]["next_run_at"]) == (0, "2140-01-01T00:00:00Z")
+    assert schedules.local_time(2**32, "Asia/Tokyo") == "2106-02-07T15:28:16+09:00"

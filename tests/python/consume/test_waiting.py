@@ -16,6 +16,7 @@ from alkstore.consume import waiting
 from alkstore.consume.waiting import await_job, wait
 from tests.harness import pgbouncer
 from tests.python.helpers.outage import outage
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 
 
@@ -211,3 +212,18 @@ def test_a_wait_shares_one_connection_behind_pgbouncer(pg_url, background, monke
         until(lambda: len(reads) > 7)
         store.queue("q").claim_one("w").ack()
         assert status.result().state == "succeeded"
+
+
+@on_sqlite
+def test_a_wait_in_the_cleanup_of_a_cancelled_task_times_out(store, queue, monkeypatch):
+    async def main():
+        asyncio.current_task().cancel()
+        try:
+            await asyncio.Event().wait()
+        except asyncio.CancelledError:
+            with pytest.raises(TimeoutError):
+                await await_job(store, "q", queue.enqueue(1), 0.1)
+
+    monkeypatch.setattr(waiting, "_HUNG_S", 0.02)  # the wait wakes up several times
+    monkeypatch.delattr(asyncio, "timeout")  # it fails here only before Python 3.11.3
+    asyncio.run(main())
