@@ -153,14 +153,41 @@ def test_the_pool_gives_a_connection_up_for_a_background_session(roles, url, lim
 
 @pytest.mark.parametrize(
     "text",
-    ["(EMAXCONNSESSION) max clients reached in session mode", "Max client connections reached"],
+    [
+        "(EMAXCONNSESSION) max clients reached in session mode",
+        "Max client connections reached",
+        "The maximum number of client connections to the proxy exceeded 100.",
+        "Rate of connection to proxy exceeded 100.",
+        "The IAM authentication failed because of too many competing requests.",
+        "Timed-out waiting to acquire database connection.",
+    ],
 )
-def test_calls_wait_at_the_limits_of_supavisor(pg_url, refusals, text):
+def test_calls_wait_at_the_limits_of_supavisor_and_rds_proxy(pg_url, refusals, text):
     with (
         Proxy("127.0.0.1", urlsplit(pg_url).port) as proxy,
         alkstore.open(proxy.url(pg_url)) as store,
     ):
         assert_calls_wait(store, refusals, lambda: setattr(proxy, "refusal", text))
+
+
+@pytest.mark.parametrize(
+    ("text", "is_refused"),
+    [
+        ("The password that was provided for the role shop is wrong.", True),
+        ("This RDS proxy has no credentials for the role shop.", True),
+        ("The IAM authentication failed for the role shop.", True),
+        ("The IAM authentication failed because of too many competing requests.", False),
+    ],
+)
+def test_rds_proxy_refuses_credentials_in_its_own_words(pg_url, text, is_refused):
+    with (
+        Proxy("127.0.0.1", urlsplit(pg_url).port) as proxy,
+        alkstore.open(proxy.url(pg_url)) as store,
+    ):
+        proxy.refusal = text
+        with pytest.raises(alkstore.Unavailable, match=text):
+            store.queue("q").enqueue(1)
+        assert (store._engine.logins_refused_since is not None) == is_refused
 
 
 def test_only_the_sessions_of_one_worker_share_a_connection(url, limit):
