@@ -60,3 +60,22 @@ jobs:
       - run: python -m pip install build
       - run: python -m build --outdir build/dist/packages
       - run: python -m tests.harness.smoke build/dist/packages
+
+  # uv's Python is built for an old glibc, so it can lack names that other builds for Linux have.
+  smoke-uv:
+    strategy:
+      fail-fast: false
+      matrix:
+        python: ["3.11", "3.14"]
+    runs-on: ubuntu-latest # x86-64
+    timeout-minutes: 15
+    env:
+      UV_PYTHON: ${{ matrix.python }}
+      UV_PYTHON_PREFERENCE: only-managed # never the runner's own Python
+    steps:
+      - uses: actions/checkout@v5
+        with:
+          persist-credentials: false
+      - uses: astral-sh/setup-uv@v7
+      - run: uv build --wheel --out-dir build/smoke
+      - run: uv run --no-project python -m tests.harness.smoke build/smoke

@@ -1,9 +1,10 @@
-"""Installs a wheel in a new virtual environment, and runs jobs with it on SQLite.
+"""Installs a wheel in a new virtual environment, and runs `smoke_checks.py` with it.
 
     python -m tests.harness.smoke build/dist/packages
 
-The argument is a directory that contains one wheel. `make dist` runs this check, and so does the
-GitHub workflow on macOS and Windows. It may therefore use only the portable standard library.
+The argument is a directory that contains one wheel. `make dist` and `make test-smoke` run this
+test, and so does the GitHub workflow on macOS, on Windows and with uv's Python. It may therefore
+use only the portable standard library.
 """
 
 from __future__ import annotations
@@ -14,36 +15,8 @@ import sys
 import tempfile
 from pathlib import Path
 
-FIRST_JOB = """
-import alkstore
-
-with alkstore.open("app.db") as store:
-    queue = store.queue("plain")
-    queue.enqueue({"to": 7})
-    job = queue.claim_one("worker")
-    print(job.payload, job.ack())
-"""
-
-APP = """
-from pathlib import Path
-from alkstore.tasks import App
-
-app = App("app.db")
-
-@app.task
-def double(number: int) -> None:
-    Path(f"{number * 2}.done").touch()
-
-@app.task
-async def triple(number: int) -> None:
-    Path(f"{number * 3}.done").touch()
-"""
-
-
-def expect(subject: str, actual: object, expected: object) -> None:
-    if actual != expected:
-        raise SystemExit(f"{subject}: expected {expected!r}, but got {actual!r}")
-    print(f"{subject}: ok", flush=True)
+CHECKS = Path(__file__).resolve().with_name("smoke_checks.py")
+TIMEOUT_S = 600
 
 
 def check(wheel: Path, folder: Path) -> None:
@@ -55,31 +28,28 @@ def check(wheel: Path, folder: Path) -> None:
     install = [python, "-m", "pip", "install", "--quiet", "--no-compile"]
 
     def run(*command: str | Path) -> str:
-        return subprocess.check_output(command, cwd=folder, env=env, text=True, timeout=600).strip()
+        return subprocess.check_output(command, cwd=folder, env=env, text=True, timeout=TIMEOUT_S)
+
+    def run_checks(group: str) -> None:
+        # -I keeps the other modules of this directory out of sys.path.
+        command: list[str | Path] = [python, "-I", CHECKS, group]
+        result = subprocess.run(
+            command, cwd=folder, env=env, stderr=subprocess.PIPE, text=True, timeout=TIMEOUT_S
+        )
+        sys.stderr.write(result.stderr)
+        # An exception in a thread or a finalizer does not change the exit status.
+        if result.returncode or "Traceback" in result.stderr:
+            raise SystemExit(f"The {group} checks failed.")
 
     run(sys.executable, "-m", "venv", "venv")
     run(*install, "--no-index", wheel)
-    expect("The version", run(alkstore, "--version"), f"alkstore {wheel.name.split('-')[1]}")
-    expect("A job without dependencies", run(python, "-c", FIRST_JOB), "{'to': 7} True")
+    version, expected = run(alkstore, "--version").strip(), f"alkstore {wheel.name.split('-')[1]}"
+    if version != expected:
+        raise SystemExit(f"The version: expected {expected!r}, but got {version!r}")
+    run_checks("core")  # before any dependency is installed
 
     run(*install, f"{wheel}[tasks]")
-    (folder / "shop.py").write_text(APP, encoding="utf-8")
-    for option in ("--concurrency", "--processes"):
-        run(python, "-c", "import shop; shop.double.enqueue(7); shop.triple.enqueue(7)")
-        run(
-            alkstore,
-            "worker",
-            "shop:app",
-            "--burst",
-            "--recovery-dir",
-            folder / "locks",
-            option,
-            "2",
-        )
-        results = sorted(folder.glob("*.done"))
-        expect(f"Tasks with {option}", [file.stem for file in results], ["14", "21"])
-        for file in results:
-            file.unlink()
+    run_checks("tasks")
 
 
 def main(arguments: list[str]) -> None:
