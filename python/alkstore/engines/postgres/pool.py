@@ -37,7 +37,7 @@ class Pool:
     """Holds up to `size` connections. When all are in use, threads wait in arrival order.
 
     They also wait at the server's connection limit, if any of the pool's connections can come back.
-    A pooler that keeps a new connection in its queue counts as such a limit.
+    A pooler that keeps a new connection in its queue while it serves others is such a limit.
 
     A connection is pinged before use and replaced if it is dead, so that a lost connection does not
     fail a call. The ping is skipped within `skip_ping_s` of the last use, unless the server has
@@ -78,6 +78,7 @@ class Pool:
         self._holders: list[int] = []
         self._blocked: set[int] = set()
         self._connecting: set[int] = set()  # the threads whose slot has no connection yet
+        self._served_since = 0.0  # a statement that was sent after this time has been answered
         # The time and the exception arguments of the last failed attempt to connect.
         self._connect_failed_at = 0.0
         self._connect_error_args: tuple[Any, ...] = ()
@@ -86,7 +87,9 @@ class Pool:
         """Execute one call on a connection. This is cheaper than a `connection()` block."""
         connection = self._check_out()
         try:
-            return (run or pg.execute)(connection, call)
+            rows = (run or pg.execute)(connection, call)
+            self.note_served(connection)
+            return rows
         except psycopg.errors.ReadOnlySqlTransaction:
             connection.close()  # after a failover, a new connection may reach the new primary
             raise
@@ -113,6 +116,29 @@ class Pool:
             self._should_shrink = self._open_count() > 1
             if self._should_shrink and self._idle:
                 self._release(self._idle.popleft())
+
+    def note_served(self, connection: pg.Connection) -> None:
+        """Record that the first statement since the connection's last use has been answered."""
+        self._served_since = connection.used_at
+
+    def is_served_since(self, since: float) -> bool:
+        """True if a statement that was sent after `since` has been answered.
+
+        Otherwise, ping an idle connection that is due for it, so that a later call can tell.
+        """
+        with self._lock:
+            if self._served_since > since:
+                return True
+            if not self._idle or monotonic() < self._idle[0].used_at + self._skip_ping_s:
+                return False
+            connection = self._idle.popleft()
+        try:
+            sent_at = monotonic()
+            if self._is_alive(connection):
+                self._served_since = sent_at
+        finally:
+            self._release(connection)
+        return False
 
     def has_idle(self) -> bool:
         return bool(self._idle)
