@@ -25,5 +25,6 @@ services:
       - ../../..:/alkstore:ro
     environment:
       ALKSTORE_TEST_PG_URL: postgresql://postgres@db/postgres
+      ALKSTORE_TEST_ANY_LINTER: ${ALKSTORE_TEST_ANY_LINTER:-}
       PYTHONDONTWRITEBYTECODE: "1"
     command: ["python3", "-m", "tests.harness.pgtap"]
