@@ -35,7 +35,11 @@ from django.core import checks
 from django.core.management import call_command
 from django.db import connection
 from django.test import override_settings
-from django_tasks import signals, task
+
+try:  # one test installs django-tasks beside Django 6
+    from django_tasks import signals, task
+except ImportError:
+    from django.tasks import signals, task
 
 from alkstore import Fail, Retry, StopToken, Worker
 from alkstore.consume import maintenance

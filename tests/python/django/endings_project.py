@@ -33,7 +33,11 @@ settings.configure(
 django.setup()
 
 from django.core.management import call_command
-from django_tasks import signals, task
+
+if django.VERSION >= (6,):
+    from django.tasks import signals, task
+else:
+    from django_tasks import signals, task
 
 import alkstore.django
 from alkstore import Fail, Retry, Snooze

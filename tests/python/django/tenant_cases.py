@@ -5,6 +5,7 @@
 import multiprocessing
 import pickle
 from contextvars import copy_context
+from dataclasses import astuple
 from importlib import import_module
 
 from asgiref.sync import async_to_sync
@@ -79,7 +80,14 @@ def forking():
     seen["forked"] = seen["pool"].apply(tenant_of_new_job)
 
 
-def plain_function(): ...
+def picklable(): ...
+
+
+# Django 6.1 pickles the name of a task. Earlier versions pickle the name of its function, and fail
+# if a decorator has given that name to the task.
+picklable_task = task_options(max_attempts=3, retry_on=OSError, name="pickled")(task(picklable))
+if "__reduce__" in vars(FrameworkTask):
+    picklable = picklable_task
 
 
 @task
@@ -170,9 +178,15 @@ class Inheritance(TransactionTestCase):
             self.assertEqual(subject.get_counts().ready, sum(expected))
             self.assertEqual(len(enqueued(subject)), 2 * sum(expected))
         self.assertEqual(plain.wait(live[1], timeout_s=0).state, "unknown")
-        # Pickle finds a function by its name, which a decorator would give to the task.
-        copy = pickle.loads(pickle.dumps(task(plain_function).using(tenant=None)))
+        copy = pickle.loads(pickle.dumps(picklable_task.using(tenant=None)))
         self.assertEqual([bool(copy.get_job(each)) for each in live], [True, False])
+
+    def test_a_pickled_task_keeps_its_options(self):
+        changed = picklable_task.using(
+            tenant="acme", inherit_tenant=False, unique_key="a", priority=1
+        )
+        for each in (picklable_task, changed, changed.enqueue().task):
+            self.assertEqual(astuple(pickle.loads(pickle.dumps(each))), astuple(each))
 
     def test_a_job_that_can_overlap_its_periodic_task_warns(self):
         with self.assertLogs("alkstore.tasks", "WARNING") as logs:

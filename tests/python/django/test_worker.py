@@ -30,7 +30,10 @@ TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 DATABASES = {"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": "blog.db"}}
 """
 TASKS = """
-from django_tasks import task
+try:
+    from django.tasks import task
+except ImportError:
+    from django_tasks import task
 
 @task
 def greet():

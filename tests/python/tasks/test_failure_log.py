@@ -91,7 +91,6 @@ def test_an_app_logs_each_attempt_once(store, target, tmp_path, options):
 
 @modes
 def test_django_logs_each_attempt_once(tmp_path, options):
-    pytest.importorskip("django_tasks")
     (tmp_path / "jobs.py").write_text(DJANGO + TASKS)
     (tmp_path / "settings.py").write_text(SETTINGS)
     with alkstore.open(tmp_path / "app.db") as store:
