@@ -1,4 +1,4 @@
-"""Creates a virtual environment with the lower bound of every runtime dependency.
+"""Creates a virtual environment with the lower bound of every runtime dependency and SQLAlchemy.
 
     python -m tests.harness.oldest_libraries FOLDER
 
@@ -20,6 +20,8 @@ from packaging.requirements import Requirement
 
 ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
+# Not a dependency, but alkstore joins its transactions and uses some of its private names.
+SQLALCHEMY = "sqlalchemy==2.0.0"
 
 # Prints the version of the distribution that is installed beside the imported package.
 _PRINT_VERSION = """
@@ -58,7 +60,7 @@ def check_imported(python: str | Path, pin: str) -> None:
 
 
 def create(folder: Path) -> None:
-    pins, python = lower_bounds(PROJECT), folder / "bin/python"
+    pins, python = [*lower_bounds(PROJECT), SQLALCHEMY], folder / "bin/python"
     venv.create(folder, clear=True, symlinks=True)
     pip = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--no-compile"]
     # The test client of older Starlette releases uses httpx instead of httpx2.
