@@ -7,7 +7,7 @@ from unittest import mock
 
 import psycopg
 import pytest
-from sqlalchemy import create_engine, event, text
+from sqlalchemy import AsyncAdaptedQueuePool, create_engine, event, text
 from sqlalchemy.exc import IntegrityError
 from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_async_engine
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
@@ -185,7 +185,8 @@ def test_a_session_inside_the_transaction_of_a_test(pool, ran, note):
 
 
 def test_async_transactions(app, installed_target, ran, note, broken):
-    pool = create_async_engine(url(installed_target, "aiosqlite", "asyncpg"), **ONE_CONNECTION)
+    options = ONE_CONNECTION | {"poolclass": AsyncAdaptedQueuePool}  # not the default of 2.0.0
+    pool = create_async_engine(url(installed_target, "aiosqlite", "asyncpg"), **options)
     sessions = async_sessionmaker(pool)
 
     @app.task
