@@ -2,9 +2,7 @@
 
 from __future__ import annotations
 
-from typing import Literal, TypeAlias
-
-Reason: TypeAlias = Literal["timeout", "cancelled", "shutdown"]
+from ..job import Reason as Reason
 
 _MESSAGES = {
     "timeout": "the job has reached its time limit",

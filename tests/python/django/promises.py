@@ -125,7 +125,7 @@ def fetch(is_transient):
 
 @task
 def overrun(is_cancelled):
-    current_job()._state.timeout = TimeoutError("too slow")
+    current_job()._state.record_stop("timeout", TimeoutError("too slow"))
     if is_cancelled:
         raise CancelledError
 

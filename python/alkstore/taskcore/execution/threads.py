@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import asyncio
 from collections.abc import Callable
+from functools import partial
 from typing import Any
 
 from ...job import JobHandle
@@ -16,25 +17,36 @@ async def call_sync(
     """Run a sync task in a thread, so that the event loop can run async middleware."""
     async_store: Any = job._store
     job._bind(async_store._sync_store)
-    finished = asyncio.ensure_future(_outcome_of(function))
+    errors: list[BaseException] = []
+    finished = asyncio.ensure_future(_call(errors, partial(catching, errors, function)))
     try:
-        value, error = await asyncio.shield(finished)
+        await asyncio.shield(finished)
     except asyncio.CancelledError:
         on_cancel()
-        # A thread cannot be stopped, and the job must not end before it does.
-        value, error = await finished
-        if error is None:
+        await finished  # a thread cannot be stopped, and the job must not end before it does
+        if not errors:
             raise
     finally:
         if finished.done() and not finished.cancelled():
             job._bind(async_store)
-    if error is not None:
-        raise error
-    return value
+    if errors:
+        raise errors.pop()
+    return finished.result()
 
 
-async def _outcome_of(function: Callable[[], Any]) -> tuple[Any, SystemExit | None]:
+async def _call(errors: list[BaseException], function: Callable[[], Any]) -> Any:
     try:
-        return await in_task_thread(function), None
+        return await in_task_thread(function)
     except SystemExit as error:  # an asyncio task that raises it stops the loop
-        return None, error
+        errors.append(error)
+
+
+def catching(errors: list[BaseException], function: Callable[[], Any]) -> Any:
+    """Call a function, and leave its exception in `errors`, from which the caller must pop it.
+
+    A future would keep the exception in a reference cycle with its frames and their variables.
+    """
+    try:
+        return function()
+    except BaseException as error:
+        errors.append(error)

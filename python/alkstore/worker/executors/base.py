@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import logging
 import os
 import sqlite3
 import sys
@@ -19,24 +18,19 @@ from typing import NoReturn
 from ...consume.claimed_job import ClaimedJob
 from ...engines.sqlite.leaks import collector
 from ..handlers import Route
+from ..interrupted import JobInterrupted, Reason
 from ..outcomes import (
     Fail,
     Outcome,
     Retry,
     Snooze,
+    choose_outcome,
     is_final_error,
-    next_step,
     outcome_of,
-    outcome_of_interruption,
-    outcome_of_lost_claim,
     outcome_of_own_error,
-    outcome_of_return,
-    outcome_without_lifespan,
 )
 from ..state import STUCK_S as STUCK_S
 from ..state import Caller, Settings, Shutdown
-
-log = logging.getLogger("alkstore")
 
 SIGNAL_DELAY_S = 1.0  # how much later than its descendants the worker may notice a signal
 # The return codes after SIGHUP, SIGINT and SIGTERM, directly and as a shell reports them.
@@ -115,7 +109,7 @@ class InProcessExecutor(Executor):
         caller: Caller,
         on_outcome: Callable[[Outcome], None],
     ) -> None:
-        self._settings = settings
+        self._settings, self._tracebacks = settings, settings.tracebacks
         self._context = caller.context
         self._shutdown = shutdown
         self._on_outcome = on_outcome
@@ -125,9 +119,7 @@ class InProcessExecutor(Executor):
     def _is_final(self, job: object, error: BaseException) -> bool:
         return not (self._shutdown.lifespan.has_ended_early() or is_from_signal(error))
 
-    def _report(
-        self, claimed: ClaimedJob, error: BaseException | None, cancelled: bool = False
-    ) -> None:
+    def _report(self, claimed: ClaimedJob, error: BaseException | None) -> None:
         """Report that a handler returned, or raised `error`.
 
         If the handler forked, its child returns here too. The job belongs to the parent, so the
@@ -138,17 +130,12 @@ class InProcessExecutor(Executor):
             exit_forked_child(claimed, error)
         try:
             if error is None:
-                outcome = outcome_of_return(claimed)
-            elif cancelled and claimed.lost:
-                outcome = outcome_of_lost_claim(claimed)
-            elif cancelled and self._shutdown.is_requested():
-                outcome = cancelled_at_shutdown(claimed)
-            elif self._shutdown.lifespan.has_ended_early():
-                outcome = outcome_without_lifespan(claimed, error)
-            elif is_from_signal(error) and self._start_waiting_for_signal(claimed, error):
+                outcome = choose_outcome(claimed, None)
+            elif self._start_waiting_for_signal(claimed, error):
                 return
             else:
-                outcome = outcome_of(claimed, error, self._settings.tracebacks, awaits_reply=True)
+                is_over = self._shutdown.lifespan.has_ended_early()
+                outcome = outcome_of(claimed, error, self._tracebacks, is_over, awaits_reply=True)
                 if outcome.pending_log and holds_transaction(error):
                     outcome.flush_log()  # the reply would wait for that transaction
         except BaseException as own_error:  # without an outcome, the job would keep its slot
@@ -158,13 +145,17 @@ class InProcessExecutor(Executor):
 
     def _start_waiting_for_signal(self, claimed: ClaimedJob, error: BaseException) -> bool:
         """Release the job if the worker gets the signal too. Waiting must not block a loop."""
+        if claimed.job._stop or not is_from_signal(error):
+            return False
+        if self._shutdown.lifespan.has_ended_early():
+            return False
 
         def report() -> None:
             try:
                 if self._shutdown.is_requested() or self._shutdown.stop.wait(SIGNAL_DELAY_S):
-                    outcome = cancelled_at_shutdown(claimed)
+                    outcome = outcome_of_stop(claimed, "shutdown")
                 else:
-                    outcome = outcome_of(claimed, error, self._settings.tracebacks)
+                    outcome = outcome_of(claimed, error, self._tracebacks)
             except BaseException as own_error:
                 outcome = outcome_of_own_error(claimed, own_error)
             self._on_outcome(outcome)
@@ -203,9 +194,10 @@ def holds_transaction(error: BaseException) -> bool:
     return False
 
 
-def cancelled_at_shutdown(claimed: ClaimedJob) -> Outcome:
-    log.warning("%s: the handler was cancelled at shutdown; %s", claimed, next_step(claimed))
-    return outcome_of_interruption(claimed, "the handler was cancelled at shutdown")
+def outcome_of_stop(claimed: ClaimedJob, reason: Reason) -> Outcome:
+    """Record a stop that has already ended the handler, and return its outcome."""
+    claimed.job._state.record_stop(reason, JobInterrupted(reason), is_binding=True)
+    return outcome_of(claimed, None)
 
 
 def exit_forked_child(claimed: ClaimedJob, error: BaseException | None) -> NoReturn:

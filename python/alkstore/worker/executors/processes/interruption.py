@@ -31,9 +31,8 @@ class Interruptions:
     """The child's side. It raises `JobInterrupted` at most once, and only inside `call`."""
 
     def __init__(self, shared: mmap) -> None:
-        self.raised: JobInterrupted | None = None
         self.on_signal: Callable[[], object] | None = None  # must be safe in a signal handler
-        self._shared = shared
+        self._shared, self._has_raised = shared, False
         self._running: tuple[JobHandle[Any], float | None] | None = None
         self._pid, self._main_thread = os.getpid(), threading.get_ident()
 
@@ -74,16 +73,17 @@ class Interruptions:
 
     def _raise_if_requested(self) -> None:
         reason = self.reason()
-        if not (reason and self._running) or self.raised or os.getpid() != self._pid:
+        if not (reason and self._running) or self._has_raised or os.getpid() != self._pid:
             return
         job, timeout_s = self._running
-        if reason == "timeout":
-            if not job._state.is_timed:
-                return
-            job._state.timeout = job._state.timeout or timeout_error(timeout_s or 0)
-        self.raised = job._state.interruption = JobInterrupted(reason)
+        if reason == "timeout" and not job._state.is_timed:
+            return
+        self._has_raised, interruption = True, JobInterrupted(reason)
+        error = timeout_error(timeout_s or 0) if reason == "timeout" else JobInterrupted(reason)
+        error.__cause__ = interruption  # shows where a handler was that has caught it
+        job._state.record_stop(reason, error, is_binding=True)
         _make_psycopg_cancel_its_query()
-        raise self.raised
+        raise interruption
 
 
 def _make_psycopg_cancel_its_query() -> None:

@@ -11,7 +11,7 @@ from functools import partial
 from traceback import StackSummary
 from typing import Any
 
-from ....job import JobHandle
+from ....job import JobHandle, Reason
 from ....loops import new_event_loop
 from ...handlers import Route
 from ...outcomes import timeout_error
@@ -23,7 +23,6 @@ class Loop:
     """It is not the thread's current loop, so a sync handler cannot close it by accident."""
 
     def __init__(self, interruptions: Interruptions) -> None:
-        self.is_stopped = False  # True once a handler has been cancelled
         self._interruptions = interruptions
         self._sync_call: tuple[Callable[[], object], asyncio.Future[object]] | None = None
         self._runner = asyncio.Runner(loop_factory=new_event_loop)
@@ -66,28 +65,28 @@ class Loop:
         in_main_thread.set(partial(self._in_main_thread, job, route.timeout_s))
         handling = route.handler(job)
 
-        def cancel() -> None:
+        def cancel(reason: Reason | None = None) -> None:
             # A sync call gets JobInterrupted instead, and no cleanup is interrupted again.
-            is_due = job._state.timeout or interruptions.reason()
-            if task and is_due and not (self._sync_call or self.is_stopped or interruptions.raised):
-                self.is_stopped = task.cancel()
+            if not (reason := reason or interruptions.reason()) or self._sync_call or job._stop:
+                return
+            if reason != "timeout":
+                job._state.record_stop(reason, asyncio.CancelledError(), is_binding=True)
+            elif job._state.is_timed:
+                job._state.record_stop(reason, timeout_error(route.timeout_s or 0))
+            if task and job._stop:
+                task.cancel()
 
-        def expire(timeout_s: float) -> None:
+        def expire() -> None:
             if job._state.is_timed and not interruptions.reason():
-                job._state.timeout = timeout_error(timeout_s)
                 on_timeout(_stack_of(handling))
-                cancel()
+                cancel("timeout")
 
-        timer = route.timeout_s and loop.call_later(route.timeout_s, expire, route.timeout_s)
+        timer = route.timeout_s and loop.call_later(route.timeout_s, expire)
         interruptions.on_signal = partial(loop.call_soon_threadsafe, cancel)
         if interruptions.reason():
             loop.call_soon(cancel)
         try:
             return await handling
-        except asyncio.CancelledError as error:
-            if job._state.timeout is None:
-                raise
-            raise job._state.timeout from error
         finally:
             interruptions.on_signal = None
             if timer:
