@@ -4,7 +4,7 @@
 
 import asyncio
 import inspect
-from contextlib import asynccontextmanager, contextmanager
+from contextlib import asynccontextmanager, contextmanager, nullcontext, suppress
 from contextvars import ContextVar
 from dataclasses import FrozenInstanceError, asdict
 from datetime import UTC, datetime, timedelta
@@ -19,7 +19,7 @@ from django.test import SimpleTestCase, TestCase, TransactionTestCase, override_
 
 import alkstore.django.tasks
 import alkstore.tasks
-from alkstore import AlkstoreError, InvalidName, InvalidOption, InvalidPayload
+from alkstore import AlkstoreError, InvalidName, InvalidOption, InvalidPayload, Snooze
 from alkstore.django import store
 from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.framework import task_enqueued
@@ -87,6 +87,21 @@ async def awaiting(context):
     context.metadata["awaited"] = True
     yield
     variable.reset(token)
+
+
+def suppressing(context):
+    return suppress(Exception)
+
+
+def postponing(context):
+    if context.job:
+        raise Snooze(30)
+    return nullcontext()
+
+
+@task
+def snoozing():
+    raise Snooze(30)
 
 
 @task_options(name="part", timeout_s=30, max_attempts=7)
@@ -353,6 +368,20 @@ class Enqueueing(Case):
         assert (self.signals[:7], len(self.signals)) == (results, 10)
         for result in self.signals[1:]:
             assert result.task.get_job(result.id).payload["args"] == result.args
+
+    @override_settings(ALKSTORE_MIDDLEWARE=["parity_cases.suppressing", "parity_cases.awaiting"])
+    def test_middleware_that_suppresses_a_snooze_causes_a_warning(self):
+        snoozing.enqueue()
+        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
+            assert run_tasks() == 1
+        assert "middleware suppressed Snooze" in logs.output[0]
+
+    @override_settings(ALKSTORE_MIDDLEWARE=["parity_cases.suppressing", "parity_cases.postponing"])
+    def test_middleware_cannot_ack_a_task_that_never_ran(self):
+        result = part.enqueue()
+        with self.assertRaisesRegex(RuntimeError, "suppressed the Snooze that later middleware"):
+            run_tasks()
+        assert part.get_status(result.id).state == "waiting"
 
     @override_settings(ALKSTORE_MIDDLEWARE=["parity_cases.awaiting", "parity_cases.querying"])
     def test_async_middleware_keeps_the_callers_transaction_and_loop(self):
