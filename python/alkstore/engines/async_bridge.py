@@ -83,6 +83,17 @@ async def run_in_thread(
     return future.result()
 
 
+def catching(errors: list[BaseException], function: Callable[[], Any]) -> Any:
+    """Call a function, and leave its exception in `errors`, from which the caller must pop it.
+
+    A future would keep the exception in a reference cycle with its frames and their variables.
+    """
+    try:
+        return function()
+    except BaseException as error:
+        errors.append(error)
+
+
 def _complete(future: Future[T], call: Callable[[], T]) -> None:
     """Run a call unless its future was cancelled, and store the outcome there."""
     if future.set_running_or_notify_cancel():

@@ -486,13 +486,18 @@ def test_ctrl_c_cancels_coroutines_and_releases_everything(store: Store, engine:
     assert count(store, engine, "attempts <> released") == 0
 
 
-def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target: str) -> None:
+@pytest.mark.parametrize("cleanup_fails", [False, True])
+def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target, cleanup_fails) -> None:
     """When its main task ends, asyncio.run() cancels the handlers and the worker."""
     begun: list[int] = []
 
     async def handle(job: AsyncJobHandle) -> None:
         begun.append(job.id)
-        await asyncio.sleep(600)
+        try:
+            await asyncio.sleep(600)
+        finally:
+            if cleanup_fails:
+                raise OSError("the client is closed")
 
     async def work() -> None:
         async with alkstore.open_async(target) as store:
@@ -509,6 +514,23 @@ def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target: str) 
     with alkstore.open(target) as store:
         jobs = [store.queue("q").get_job(job_id) for job_id in begun]
     assert [(job.state, job.released) for job in jobs if job] == [("pending", 1)] * 5
+
+
+def test_a_task_group_that_fails_during_the_drain_spends_its_attempt(store: Store) -> None:
+    stop, queue = StopToken(), store.queue("q", max_attempts=1)
+
+    async def fail() -> None:
+        stop.set()
+        await asyncio.sleep(0)
+        raise OSError("broken")
+
+    async def handle(job: AsyncJobHandle) -> None:
+        async with asyncio.TaskGroup() as group:
+            group.create_task(fail())
+
+    failing = queue.enqueue(1)
+    Worker(store, {"q": handle}, concurrency=1, stop=stop, drain_s=600).run()
+    assert "OSError: broken" in record(queue, failing).last_error
 
 
 @pytest.mark.slow

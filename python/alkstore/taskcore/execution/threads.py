@@ -7,6 +7,7 @@ from collections.abc import Callable
 from functools import partial
 from typing import Any
 
+from ...engines.async_bridge import catching
 from ...job import JobHandle
 from ...worker.executors.coroutines import in_task_thread
 
@@ -38,15 +39,4 @@ async def _call(errors: list[BaseException], function: Callable[[], Any]) -> Any
     try:
         return await in_task_thread(function)
     except SystemExit as error:  # an asyncio task that raises it stops the loop
-        errors.append(error)
-
-
-def catching(errors: list[BaseException], function: Callable[[], Any]) -> Any:
-    """Call a function, and leave its exception in `errors`, from which the caller must pop it.
-
-    A future would keep the exception in a reference cycle with its frames and their variables.
-    """
-    try:
-        return function()
-    except BaseException as error:
         errors.append(error)
