@@ -159,7 +159,7 @@ def main() -> None:
     parser.add_argument(
         "--scale", type=options.positive(float), default=1, help="multiplies the backlog (1)"
     )
-    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    parser.add_argument("--against", choices=releases.all_releases(), help="compare with a release")
     args = parser.parse_args()
     names = args.only or list(CASES)
     header, rows = [""], {CASES[name]: [CASES[name].title] for name in names}

@@ -84,7 +84,9 @@ def main() -> None:
         "--claim", type=int, choices=CLAIMS, nargs="+", default=list(CLAIMS), help="jobs per claim"
     )
     parser.add_argument("--held", action="store_true", help="under a held snapshot")
-    parser.add_argument("--release", choices=releases.releases(), help="also measure this release")
+    parser.add_argument(
+        "--release", choices=releases.all_releases(), help="also measure this release"
+    )
     args = parser.parse_args()
     settings = SETTINGS | {"autovacuum": "off", "synchronous_commit": "off"}
     with Server(settings=settings) as server:

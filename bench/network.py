@@ -72,7 +72,7 @@ def against(release: str, database: Database, url: str, cases: list[str], rounds
 def main() -> None:
     parser = options.parser(__doc__, rounds=3)
     parser.add_argument("--only", nargs="+", choices=CASES, help="only these kinds of jobs")
-    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    parser.add_argument("--against", choices=releases.all_releases(), help="compare with a release")
     args = parser.parse_args()
     cases = args.only or list(CASES)
     with temporary_databases("postgres") as (database,), distant(database.url("network")) as url:

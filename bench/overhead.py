@@ -107,7 +107,7 @@ def sums(counts: list[float]) -> list[float]:
 
 def main() -> None:
     parser = options.parser(__doc__, engine=True)
-    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    parser.add_argument("--against", choices=releases.all_releases(), help="compare with a release")
     args = parser.parse_args()
     cases: Cases = {args.against: None, **CASES} if args.against else CASES
     rows = []

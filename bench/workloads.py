@@ -126,7 +126,7 @@ def main() -> None:
     parser = options.parser(__doc__, rounds=4, engine=True)
     parser.add_argument("workloads", nargs="*", help=f"any of: {', '.join(known)} (all)")
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
-    parser.add_argument("--against", choices=releases.releases(), help="compare with a release")
+    parser.add_argument("--against", choices=releases.all_releases(), help="compare with a release")
     args = parser.parse_intermixed_args()
     if unknown := sorted(set(args.workloads) - set(known)):
         parser.error(f"unknown workload {unknown[0]!r}; choose from {', '.join(known)}")

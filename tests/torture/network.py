@@ -223,7 +223,7 @@ def main() -> int:
         "--pgbouncer", action="store_true", help="connect through PgBouncer, if it is installed"
     )
     parser.add_argument(
-        "--release", choices=releases.releases(), help="run the workers of an earlier release"
+        "--release", choices=releases.all_releases(), help="run the workers of an earlier release"
     )
     parser.add_argument(
         "--seconds", type=float, default=20, help="the least time to inject faults (default: 20)"

@@ -47,7 +47,7 @@ def current_sql(url):
     return sql_surface(url, alkstore.installer)
 
 
-@pytest.mark.parametrize("version", tiered(releases.releases()))
+@pytest.mark.parametrize("version", tiered(releases.all_releases()))
 def test_nothing_public_is_removed(version, url, current, current_sql):
     if version not in IN_CI:
         current = package.of_checkout(ROOT, released(version).paths)
