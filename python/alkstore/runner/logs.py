@@ -6,7 +6,8 @@ import logging
 import time
 from functools import cache
 
-from ..worker.loggers import enable_loggers, escape_record, is_not_duplicate
+from ..consume.loggers import enable_loggers
+from ..worker.loggers import escape_record, is_not_duplicate
 
 _FORMAT = "%(asctime)s %(levelname)s %(message)s"
 FORMAT_WITHOUT_LEVEL = "%(asctime)s %(message)s"

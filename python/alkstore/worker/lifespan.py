@@ -15,6 +15,7 @@ from contextlib import (
 from contextvars import Context, copy_context
 from typing import TYPE_CHECKING, Any, Literal, TypeAlias
 
+from ..consume.loggers import restore_loggers
 from ..errors import AlkstoreError
 from ..stop import StopToken
 
@@ -148,6 +149,7 @@ class LifespanScope:
                 raise
         except (Exception, BaseExceptionGroup, SystemExit) as error:
             if self.has_ended_early():
+                restore_loggers()
                 log.error("the lifespan failed", exc_info=error)
             elif not isinstance(error, SystemExit):  # which would end the loop
                 raise

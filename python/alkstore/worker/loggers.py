@@ -1,4 +1,4 @@
-"""Keeps the package's loggers enabled, and shows control characters in their records as text.
+"""Shows control characters in the records of the package's loggers as text.
 
 A job's data could otherwise control a terminal. Escaping uses a filter instead of a formatter,
 because the log handlers may belong to the application.
@@ -59,10 +59,3 @@ def _replace_message(record: logging.LogRecord, message: str) -> None:
 def is_not_duplicate(record: logging.LogRecord) -> bool:
     """A log filter that drops those messages of Django that repeat the worker's own."""
     return not hasattr(record, "_alkstore_duplicate")
-
-
-def enable_loggers() -> None:
-    """Undo `dictConfig` and `fileConfig`, which by default disable every existing logger."""
-    for name, logger in logging.root.manager.loggerDict.copy().items():
-        if name.partition(".")[0] == "alkstore" and isinstance(logger, logging.Logger):
-            logger.disabled = False
