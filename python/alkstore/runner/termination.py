@@ -61,8 +61,10 @@ def limit_wait_at_exit(status: int, wait_s: float) -> None:
     def watch() -> None:
         exiting.wait()
         if not threads_ended.wait(wait_s):
-            log.warning("threads of the application are still running; exiting without them")
-            _exit_now(status)
+            try:
+                log.warning("threads of the application are still running; exiting without them")
+            finally:
+                _exit_now(status)
 
     def notice_exit(frame: FrameType, event: str, argument: object) -> None:
         # The exit begins when the interpreter itself calls the threading module, to join threads.
@@ -72,8 +74,11 @@ def limit_wait_at_exit(status: int, wait_s: float) -> None:
                 _exit_now(status)
             exiting.notify()
 
-    # Since Python 3.12, a thread cannot be started during the exit.
-    threading.Thread(target=watch, name="exit", daemon=True).start()
+    try:
+        # Since Python 3.12, a thread cannot be started during the exit.
+        threading.Thread(target=watch, name="exit", daemon=True).start()
+    except RuntimeError:  # the process has too many threads, and nothing else could end the wait
+        wait_s = 0
     atexit.register(threads_ended.notify)  # the handler that is registered last runs first
     # The caller has yet to report its error, so the wait cannot start now. atexit handlers and
     # main_thread().join() come too late, after Python has waited for the thread and process pools.
@@ -81,10 +86,21 @@ def limit_wait_at_exit(status: int, wait_s: float) -> None:
 
 
 def _exit_now(status: int) -> NoReturn:
-    if multiprocessing := sys.modules.get("multiprocessing"):
-        for child in multiprocessing.active_children():  # such as a handler's process pool
-            child.kill()
-    for stream in (sys.stdout, sys.stderr):
+    """Exit without any cleanup of Python's, even if a step fails or a signal interrupts it."""
+    try:
         with suppress(Exception):
-            stream.flush()
-    os._exit(status)
+            _kill_children()
+        for stream in (sys.stdout, sys.stderr):
+            with suppress(Exception):
+                stream.flush()
+    finally:
+        os._exit(status)
+
+
+def _kill_children() -> None:
+    """Kill the processes of `multiprocessing`, such as a handler's process pool."""
+    if multiprocessing := sys.modules.get("multiprocessing"):
+        for child in multiprocessing.active_children():
+            with suppress(Exception):  # it may have ended, or have been closed
+                # The kill() of joblib's processes raises AttributeError. Windows has no SIGKILL.
+                os.kill(child.pid, getattr(signal, "SIGKILL", signal.SIGTERM))

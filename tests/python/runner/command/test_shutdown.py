@@ -6,6 +6,7 @@ import subprocess
 
 import pytest
 
+from tests.harness.processes import is_alive
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -108,6 +109,42 @@ def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
     worker.process.terminate()
     assert worker.status() == 0
     assert "atexit ran" not in worker.output
+
+
+@pytest.mark.parametrize("options", [(), ("--processes", "1")], ids=["threads", "processes"])
+def test_the_processes_of_joblib_end_with_the_worker(project, options):
+    project.write(
+        "from joblib import Parallel, delayed\n"
+        "def fit():\n"
+        "    os.write(1, b'%d\\n' % os.getpid())\n"
+        "    time.sleep(600)\n"
+        "app.task(name='train')(lambda: Parallel(2)(delayed(fit)() for _ in range(2)))\n"
+    )
+    project.enqueue("train")
+    worker = project.start("--drain-s", "100ms", *options)
+    until(lambda: len(worker.output.split()) == 2)
+    pids = [*map(int, worker.output.split())]
+    worker.process.terminate()
+    assert worker.status() == 0
+    until(lambda: not any(map(is_alive, pids)))
+
+
+@pytest.mark.parametrize(
+    "fault",
+    [
+        "import multiprocessing; multiprocessing.active_children = fail",
+        "logging.getLogger('alkstore').addFilter(lambda r: 'exiting' not in r.msg or fail())",
+        "start = threading.Thread.start\n"
+        "threading.Thread.start = lambda self: fail() if self.name == 'exit' else start(self)",
+    ],
+    ids=["children", "log", "thread"],
+)
+def test_the_process_exits_although_a_step_of_the_exit_fails(project, fault):
+    project.write(
+        "threading.Thread(target=threading.Event().wait).start()\n"
+        f"def fail(): raise RuntimeError\n{fault}\n"
+    )
+    assert project.start("--burst", "--drain-s", "0").status() == 0
 
 
 def test_an_idle_thread_pool_does_not_prevent_the_atexit_handlers(project):
