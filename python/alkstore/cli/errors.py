@@ -8,6 +8,7 @@ import sys
 
 from ..errors import AlkstoreError, is_missing_privilege
 from ..ops.formatting import printable
+from ..ops.invocation import as_invoked
 
 # The three commands have similar names, so their help and their usage errors include this text.
 WORKER_COMMANDS = (
@@ -67,4 +68,4 @@ def format_error(error: Exception, options: argparse.Namespace) -> str:
     message = str(error) if is_alkstore_error else " ".join(str(error).split())
     if options.grant and is_missing_privilege(error.__cause__ or error):
         message += f"; grant the role access with alkstore.grant_{options.grant}"
-    return printable(f"alkstore: {message}")
+    return printable(f"alkstore: {as_invoked(message)}")

@@ -7,7 +7,7 @@ import os
 import re
 import signal
 import sys
-from collections.abc import Iterable, Iterator, Mapping, Sequence
+from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from importlib import import_module
 from textwrap import fill
@@ -15,6 +15,7 @@ from typing import Any, NoReturn
 
 from .. import __version__
 from ..errors import AlkstoreError
+from ..ops.invocation import Invocation, as_invoked, current_invocation, invoked_as
 from .arguments import DEFAULT_SCHEMA, add_url, explain_formats
 from .commands import GROUPS, MODULES
 from .errors import UsageError, exit_status, expected_errors, format_error
@@ -22,7 +23,7 @@ from .output import escape_unencodable
 from .payloads import QUOTING_HINT
 
 _EPILOG = """\
-Run "alkstore COMMAND --help" for a command's options and examples.
+Run "%(prog)s COMMAND --help" for a command's options and examples.
 
 exit status:
   0    Success, including an empty list.
@@ -35,10 +36,27 @@ exit status:
   130  Interrupted by Ctrl-C. The commands work, worker, run-schedules,
        metrics --listen and web shut down gracefully instead and exit with 0."""
 
+# Consecutive examples in which a command's first argument is a database.
+_EXAMPLES_WITH_DATABASE = re.compile(r"(?:(  alkstore [a-z-]+) (?:\S+\.db|\w+://.*)\n)+")
+
 
 def main(arguments: Sequence[str] | None = None) -> int:
     """Run a command and return the exit status."""
     return execute(parse(sys.argv[1:] if arguments is None else arguments))
+
+
+def main_in_project(
+    arguments: Sequence[str], database: Callable[[], str], launcher: str, options: Sequence[str]
+) -> int:
+    """Like `main`, on the database of a Django project.
+
+    The commands in its output start with `launcher`, and repeat Django's `options`.
+    """
+    commands = {name for names in MODULES.values() for name in names}
+    with invoked_as(Invocation(launcher, tuple(options), commands)):
+        parsed = parse(arguments)
+        parsed.project_database = database
+        return execute(parsed)
 
 
 def parse(arguments: Sequence[str]) -> argparse.Namespace:
@@ -117,9 +135,12 @@ def _modules_for(arguments: Sequence[str]) -> Iterable[str]:
 
 
 def _parser_of(modules: Iterable[str]) -> argparse.ArgumentParser:
+    program, options = "alkstore", "[-h] [--version] [--url TARGET] [--schema SCHEMA]"
+    if invocation := current_invocation.get():
+        program, options = invocation.program(), "[-h]"
     parser = _Parser(
-        prog="alkstore",
-        usage="%(prog)s [-h] [--version] [--url TARGET] [--schema SCHEMA] COMMAND ...",
+        prog=program,
+        usage=f"%(prog)s {options} COMMAND ...",
         epilog=_EPILOG,
         formatter_class=argparse.RawDescriptionHelpFormatter,
         allow_abbrev=False,
@@ -153,6 +174,19 @@ def _description_lines(commands: Mapping[str, argparse.ArgumentParser]) -> Itera
 class _Parser(argparse.ArgumentParser):
     """Adds hints to usage errors. argparse has no error codes, so this matches its messages."""
 
+    def add_argument(self, *names: Any, **settings: Any) -> argparse.Action:
+        """In a Django project, hide the arguments that are refused or that Django intercepts."""
+        action = super().add_argument(*names, **settings)
+        if current_invocation.get() and action.dest in ("url", "schema", "target", "version"):
+            action.help = argparse.SUPPRESS
+        return action
+
+    def format_help(self) -> str:
+        text = super().format_help()
+        if current_invocation.get():
+            text = _EXAMPLES_WITH_DATABASE.sub(r"\1\n", text)
+        return as_invoked(text)
+
     def parse_known_args(self, args: Any = None, namespace: Any = None) -> Any:
         options, unknown = super().parse_known_args(args, namespace)
         # The top-level parser would report these, but it does not have the command's hint.
@@ -168,4 +202,4 @@ class _Parser(argparse.ArgumentParser):
             message += f"\n{hint}"
         elif re.match(r"unrecognized arguments: (?!-).*(?:[]}]|\w:(?!//))", message):
             message += f"; {QUOTING_HINT}"  # the shell has split a payload into several arguments
-        super().error(message)
+        super().error(as_invoked(message))

@@ -13,6 +13,7 @@ from typing import TypeVar
 
 from ..errors import AlkstoreError, Busy, Unavailable
 from ..ops.formatting import Column, json_line, printable, table
+from ..ops.invocation import as_invoked
 from ..ops.views import Row
 
 T = TypeVar("T")
@@ -81,7 +82,7 @@ class Progress:
     def report(self, message: str) -> None:
         """Print a message on a line of its own."""
         self._erase()
-        print(f"alkstore: {message}", file=sys.stderr, flush=True)
+        print(f"alkstore: {as_invoked(message)}", file=sys.stderr, flush=True)
 
     def add(self, count: int) -> None:
         self.done += count

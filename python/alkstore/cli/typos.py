@@ -14,6 +14,7 @@ from difflib import get_close_matches
 
 from ..calls.arguments import queue_argument
 from ..ops.formatting import printable
+from ..ops.invocation import as_invoked
 from ..ops.job_order import has_tenants
 from ..ops.views import base_queue
 from .arguments import describe_queue, open_views, queue_as_arguments, queue_name
@@ -88,4 +89,4 @@ def _closest(name: str, known: Iterable[str]) -> str | None:
 
 
 def _warn(text: str) -> None:
-    print(printable(f"alkstore: warning: {text}"), file=sys.stderr)
+    print(printable(f"alkstore: warning: {as_invoked(text)}"), file=sys.stderr)

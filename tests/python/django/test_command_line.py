@@ -1,15 +1,31 @@
 """`manage.py alkstore` is the command line, on the project's database."""
 
+import json
+import logging
+import re
+import shlex
+import sqlite3
 import subprocess
+from contextlib import closing, suppress
 
 import pytest
+from starlette.testclient import TestClient
 
 import alkstore
+from alkstore.cli.commands import MODULES
+from alkstore.cli.main import main_in_project
+from alkstore.ops.invocation import Invocation, invoked_as
+from alkstore.web import app
+from tests.harness.pythons import ROOT
 from tests.python.helpers.commands import run
 from tests.python.helpers.django_example import database, manage, output, python
 from tests.python.helpers.tiers import on_sqlite
 
 __all__ = ["database", "manage", "python"]  # fixtures
+
+COMMANDS = [name for names in MODULES.values() for name in names]
+# A command that would use ALKSTORE_URL. Only move names its databases itself.
+BARE = re.compile(rf"(?<!manage.py )\balkstore\s+(?!move)({'|'.join(COMMANDS)})\b")
 
 
 @pytest.fixture
@@ -31,7 +47,8 @@ def test_commands_have_the_same_output_and_exit_status(managed, database, capsys
     assert managed("enqueue", "--settings=settings", "--", "-q", "7") == (0, "1\n", "")
     for status, *arguments in (0, "get", "--json", "--", "-q", "1"), (3, "get", "q", "2"):
         result = managed(*arguments)
-        assert result == tuple(run(capsys, "--url", database, *arguments))
+        plain = tuple(run(capsys, "--url", database, *arguments))
+        assert (*result[:2], re.sub(r"`.* manage.py ", "`", result[2])) == plain
         assert result[0] == status
 
 
@@ -59,3 +76,104 @@ def test_call_command_captures_the_output(manage, database):
         "call_command('alkstore', 'doctor', stdout=text); print(repr(text.getvalue()))"
     )
     assert "'all is well\\n'" in output(manage("shell", "-c", program))
+
+
+def kill_job(database, queue="emails"):
+    with alkstore.open(database) as store:
+        store.queue(queue).enqueue("run `alkstore stats`")
+        store.queue(queue).claim_one("worker").fail("run `alkstore stats`")
+
+
+@pytest.mark.slow
+@pytest.mark.sampled
+@on_sqlite
+def test_a_pasted_remedy_reaches_the_same_database(managed, database, tmp_path):
+    chosen, other, folder = tmp_path / "chosen.db", tmp_path / "other.db", tmp_path / "my settings"
+    folder.mkdir()
+    (folder / "chosen.py").write_text(
+        f"from settings import *\nDATABASES['default']['NAME'] = {str(chosen)!r}\n"
+    )
+    for each in (chosen, other, database):
+        kill_job(each)
+    report = managed("--pythonpath", str(folder), "doctor", "--settings", "chosen")[1]
+    remedy = re.search("To retry the jobs:  (.*)", report)[1]
+    subprocess.run([*shlex.split(remedy), "--yes"], check=True, timeout=120)
+    for each, dead in (chosen, 0), (other, 1), (database, 1):
+        with alkstore.open(each) as store:
+            assert len(store.queue("emails").dead_jobs()) == dead
+
+
+@pytest.fixture
+def printed(database, capsys):
+    """A function that returns all output of a command, without the cost of starting Django."""
+
+    def printed(*arguments):
+        with suppress(SystemExit):
+            main_in_project(arguments, lambda: database, "python manage.py", ["--settings=x"])
+        return "".join(capsys.readouterr())
+
+    return printed
+
+
+@on_sqlite
+def test_the_help_has_only_commands_that_work(printed):
+    assert '"python manage.py alkstore --settings=x COMMAND --help"' in printed("--help")
+    for name in sorted({*COMMANDS} - {"worker", "move"}):
+        text = printed(name, "--help")
+        assert text.startswith("usage: python manage.py alkstore --settings=x"), name
+        assert not BARE.search(text), text
+        assert name == "sql" or not re.search(r"\[--url|\[--schema|app\.db|MODULE", text), text
+
+
+def test_errors_hints_and_remedies_name_manage_py(printed, database):
+    install = "python manage.py alkstore --settings=x install"
+    assert printed("stats").rstrip("`\n").endswith(install)
+    printed("install")
+    kill_job(database)
+    printed("enqueue", "default", '{"task": "greet"}')
+    for arguments in (
+        ("doctor",),
+        ("get", "emails", "99"),
+        ("wait", "99"),
+        ("jobs", "emails", "--condition", "succeeded"),
+        ("end-claims", "nobody"),
+        ("limit", "--rate", "1"),
+        ("workers", "shop:app"),
+        ("pause", "unheard-of"),
+    ):
+        text = printed(*arguments).replace("run `alkstore stats`", "")
+        assert "python manage.py alkstore --settings=x " in text, text
+        assert not BARE.search(text), text
+    job = json.loads(printed("get", "1", "--json"))
+    assert job["last_error"] == "run `alkstore stats`"
+
+
+@on_sqlite
+def test_the_remedies_in_json_name_manage_py(printed, database):
+    printed("install")
+    with closing(sqlite3.connect(database)) as connection:
+        connection.execute("DROP VIEW alkstore_doctor")
+    finding = json.loads(printed("doctor", "--json").splitlines()[0])
+    assert finding["remedy"].endswith(":  python manage.py alkstore --settings=x install")
+
+
+def test_every_command_in_the_doctor_view_is_adapted():
+    invocation = Invocation("python manage.py", (), COMMANDS)
+    for file in ROOT.glob("sql/*/ops/**/*.sql"):
+        source = re.sub(r"(?m)^\s*--.*", "", file.read_text()).replace("' || 'APP", "APP")
+        for line in filter(BARE.search, source.splitlines()):
+            for text in filter(BARE.search, line.split("'")):
+                assert not BARE.search(invocation.adapt(text)), text
+    quoted = "SELECT pause('run alkstore stats');  -- a job's hint:  alkstore stats 'x'"
+    assert invocation.adapt(quoted) == quoted.replace(":  ", ":  python manage.py ")
+
+
+@on_sqlite
+def test_the_dashboard_and_the_log_name_manage_py(database, caplog):
+    kill_job(database)
+    with invoked_as(Invocation("python manage.py", (), COMMANDS)):
+        dashboard = app(database)
+        logging.getLogger("alkstore").warning("%d%% slower; run alkstore doctor", 5)
+    assert caplog.messages == ["5% slower; run python manage.py alkstore doctor"]
+    with TestClient(dashboard) as client:
+        assert "python manage.py alkstore revive emails --all" in client.get("/").text

@@ -2,6 +2,10 @@
 
 from __future__ import annotations
 
+import os
+import shlex
+import shutil
+import subprocess
 import sys
 from argparse import REMAINDER, ArgumentParser
 from contextlib import redirect_stderr, redirect_stdout
@@ -10,11 +14,11 @@ from typing import Any
 from django.core.exceptions import ImproperlyConfigured
 from django.core.management.base import BaseCommand, CommandError, CommandParser
 
-from ....cli.main import execute, parse
+from ....cli.main import main_in_project
 from ...database import target
 
 _ALTERNATIVES = {
-    "worker": "worker runs the tasks of an App: for Django's tasks, use manage.py alkstore_worker",
+    "worker": "worker runs the tasks of an App: for Django's tasks, use {worker}",
     "move": "move takes two databases: run alkstore move without manage.py",
 }
 
@@ -22,6 +26,11 @@ _ALTERNATIVES = {
 class Command(BaseCommand):
     help = "Run an alkstore command, such as doctor, on the project's database."
     requires_system_checks = ()  # they would change the output, and doctor must run when they fail
+    _launcher = "python manage.py"  # call_command() has no command line to repeat
+
+    def run_from_argv(self, argv: list[str]) -> None:
+        self._launcher = _find_launcher(argv[1:]) or self._launcher
+        super().run_from_argv(argv)
 
     def create_parser(self, prog_name: str, subcommand: str, **kwargs: Any) -> CommandParser:
         kwargs |= {"add_help": False, "allow_abbrev": False}
@@ -32,26 +41,49 @@ class Command(BaseCommand):
         parser.add_argument("args", nargs=REMAINDER, help="the command and its arguments")
 
     def handle(self, *args: str, **options: Any) -> None:
-        arguments = ["--help"] if options["help"] else _without_django_options(args)
+        django_options, arguments = _split_django_options(args, options)
+        if options["help"]:
+            arguments = ["--help"]
         if arguments and arguments[0] in _ALTERNATIVES:
-            raise CommandError(_ALTERNATIVES[arguments[0]], returncode=2)
+            worker = " ".join([self._launcher, "alkstore_worker", *django_options])
+            raise CommandError(_ALTERNATIVES[arguments[0]].format(worker=worker), returncode=2)
         with (
             redirect_stdout(options.get("stdout") or sys.stdout),  # from call_command()
             redirect_stderr(options.get("stderr") or sys.stderr),
         ):
-            parsed = parse(arguments)
-            parsed.project_database = target
             try:
-                status = execute(parsed)
+                status = main_in_project(arguments, target, self._launcher, django_options)
             except ImproperlyConfigured as error:
                 raise CommandError(error) from error
         if status:
             sys.exit(status)
 
 
-def _without_django_options(arguments: tuple[str, ...]) -> list[str]:
-    """Django has already applied these two, wherever they stand."""
+def _split_django_options(
+    arguments: tuple[str, ...], options: dict[str, Any]
+) -> tuple[list[str], list[str]]:
+    """Return the quoted options that select the project's settings, and the other arguments.
+
+    Django has already applied these two, wherever they stand.
+    """
     parser = ArgumentParser(add_help=False, allow_abbrev=False)
-    parser.add_argument("--settings")
-    parser.add_argument("--pythonpath")
-    return parser.parse_known_args(arguments)[1]
+    for name in ("settings", "pythonpath"):
+        parser.add_argument(f"--{name}", default=options.get(name))
+    given, others = parser.parse_known_args(arguments)
+    return [_join([f"--{name}={value}"]) for name, value in vars(given).items() if value], others
+
+
+def _find_launcher(arguments: list[str]) -> str | None:
+    """Return what precedes `arguments` on the command line, such as "python -m django"."""
+    start = len(sys.orig_argv) - len(arguments)
+    if sys.orig_argv[start:] != arguments or not sys.executable:  # the script has changed them
+        return None
+    # The first word of orig_argv can be the interpreter outside the virtual environment.
+    name = os.path.basename(sys.executable)
+    python = name if shutil.which(name) == sys.executable else sys.executable
+    launcher = _join([python, *sys.orig_argv[1:start]])
+    return launcher if launcher.isprintable() else None
+
+
+def _join(words: list[str]) -> str:
+    return subprocess.list2cmdline(words) if sys.platform == "win32" else shlex.join(words)
