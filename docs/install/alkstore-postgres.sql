@@ -1,4 +1,4 @@
--- alkstore 0.28.0 for PostgreSQL (14 or later), in one file. Run it with any client.
+-- alkstore 0.29.0 for PostgreSQL (14 or later), in one file. Run it with any client.
 -- It installs into the schema alkstore. To use another schema, first run:  SET alkstore.schema = 'jobs';
 -- It also upgrades an earlier release, without stopping workers. The script is atomic, and concurrent runs are safe. Running it
 -- again only recreates missing objects.
@@ -22,7 +22,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO $$
 DECLARE
-  new_version text := '0.28.0';
+  new_version text := '0.29.0';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -102,39 +102,40 @@ BEGIN
           _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed,
           _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until,
           _find_erasable, _find_limit, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children,
-          _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
-          _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead,
-          _is_of_tenant, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
-          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
-          _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested,
-          _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to,
-          _move_turn, _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now,
-          _open_batch, _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
-          _past_payload, _pick, _pick_after_mark, _pick_from_mark, _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged,
-          _pick_shares, _pick_slowly, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote,
-          _promote_tenants, _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts,
-          _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches,
-          _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write, _rejoin, _rejoin_batches, _release,
-          _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults,
-          _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule,
-          _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan,
-          _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity,
-          _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _trigger,
-          _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
-          _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
-          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
-          add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
-          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
-          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
-          get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
-          grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due,
-          notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch,
-          outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit,
-          publish, publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock,
-          replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset,
-          schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress,
-          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired,
-          trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _free_serial_key, _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits,
+          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan,
+          _is_mostly_dead, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked, _is_within_batch,
+          _keep_grants_in_dumps, _keep_predecessors, _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up,
+          _lock_keyed, _lock_limits, _lock_to_end, _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way,
+          _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify,
+          _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn, _needs_choice, _needs_write, _next_planned,
+          _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_status, _opens_at,
+          _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _past_payload, _pick, _pick_after_mark, _pick_from_mark,
+          _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares, _pick_slowly, _pick_with_due, _pin_shard,
+          _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
+          _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
+          _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write,
+          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
+          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
+          _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one,
+          _settled_offset, _shared_name, _short_scan, _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit,
+          _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue,
+          _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents,
+          _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts,
+          _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results,
+          acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
+          claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
+          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
+          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
+          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
+          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
+          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
+          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
+          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
+          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
+          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
+          wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -744,6 +745,12 @@ AS $$ SELECT pg_catalog.date_trunc('second', pg_catalog.clock_timestamp()) $$;
 -- Each check returns its value so that the caller can use an assignment: PERFORM runs a query, which costs several times as much.
 -- The checks are SQL functions, which are inlined into the caller's expression. Only an invalid name costs a function call, to
 -- _refuse_name, which raises AK001.
+--
+-- Names compare byte by byte. If a caller passes a column that has a collation of its own, however, PL/pgSQL gives that collation
+-- to all text arguments and variables of the call. It conflicts with that of the tables, and may even ignore case. A public function
+-- therefore declares its text arguments again with COLLATE "C", usually while it checks them. A block label with the function's
+-- name makes references such as `ack.queue` find the new variable. An argument that is used only once or twice has COLLATE where it
+-- is used, which also covers the other arguments of a nested call. tests/lint/collations.py checks this.
 CREATE OR REPLACE FUNCTION @alkstore@._refuse_name(what text, name text) RETURNS text
 LANGUAGE plpgsql STABLE
 AS $$
@@ -766,7 +773,7 @@ CREATE OR REPLACE FUNCTION @alkstore@._check_public_name(what text, name text) R
 LANGUAGE sql STABLE
 AS $$
   SELECT CASE
-    WHEN octet_length(name) BETWEEN 1 AND 255 AND NOT starts_with(name, '__alkstore_') THEN name
+    WHEN octet_length(name) BETWEEN 1 AND 255 AND NOT starts_with(name COLLATE "C", '__alkstore_') THEN name
     ELSE @alkstore@._refuse_name(what, name)
   END
 $$;
@@ -843,7 +850,7 @@ AS $$
 DECLARE
   json_text text := format('%s', payload);
   bytes int;
-  detail text;
+  detail text COLLATE "C";
 BEGIN
   IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
     IF payload IS NULL THEN
@@ -923,10 +930,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.wake_channel(queue text) RETURNS text
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp SET lock_timeout = '1s'
 AS $$
 BEGIN
-  PERFORM pg_advisory_lock_shared(@alkstore@._wake_key(wake_channel.queue));
+  PERFORM pg_advisory_lock_shared(@alkstore@._wake_key(wake_channel.queue COLLATE "C"));
   -- A session's own shared lock does not block its probe in _wake, so record separately that this session listens.
   PERFORM set_config('alkstore._listens', 'on', false);
-  RETURN @alkstore@._channel(wake_channel.queue);
+  RETURN @alkstore@._channel(wake_channel.queue COLLATE "C");
 END $$;
 COMMENT ON FUNCTION @alkstore@.wake_channel(text) IS
 'Returns the channel to `LISTEN` on for the wake-up notifications of `queue`, and requests those notifications until
@@ -946,7 +953,7 @@ CREATE OR REPLACE FUNCTION @alkstore@.mute(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
-  RETURN pg_advisory_unlock_shared(@alkstore@._wake_key(mute.queue));
+  RETURN pg_advisory_unlock_shared(@alkstore@._wake_key(mute.queue COLLATE "C"));
 END $$;
 COMMENT ON FUNCTION @alkstore@.mute(text) IS
 'Withdraws one request for wake-up notifications that this session made for `queue` with `wake_channel`. Returns true
@@ -969,6 +976,8 @@ Example:
 CREATE OR REPLACE FUNCTION @alkstore@.set_notify_default(mode text) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  mode text COLLATE "C" := mode;
 BEGIN
   IF lower(mode) = 'always' THEN
     INSERT INTO @alkstore@._setting (name, value) VALUES ('notify_always', 1) ON CONFLICT DO NOTHING;
@@ -1166,7 +1175,7 @@ END $$;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT '0.28.0' $$;
+AS $$ SELECT '0.29.0' $$;
 COMMENT ON FUNCTION @alkstore@.version() IS
 'Returns the version of the installed alkstore schema, as text.
 
@@ -1385,8 +1394,10 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@.pause(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+<<pause>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   INSERT INTO @alkstore@._paused_queue VALUES (pause.queue) ON CONFLICT DO NOTHING;
   RETURN FOUND;
 END $$;
@@ -1405,8 +1416,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.resume(queue text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<resume>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   DELETE FROM @alkstore@._paused_queue p WHERE p.queue = resume.queue;
   IF NOT FOUND THEN
     RETURN false;
@@ -1545,10 +1558,11 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_limit>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
   old @alkstore@._queue_limit%ROWTYPE;
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   IF starts_with(queue, '__alkstore_shared_') THEN
     queue := @alkstore@._refuse_name('queue', queue);
   END IF;
@@ -1609,11 +1623,12 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_shared_limit>>
 DECLARE
-  name text := @alkstore@._shared_name(queue);
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
+  name text COLLATE "C" := @alkstore@._shared_name(queue);
   old @alkstore@._queue_limit%ROWTYPE;
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   IF starts_with(queue, '__alkstore_shared_') THEN
     queue := @alkstore@._refuse_name('queue', queue);
   ELSIF strpos(queue, '/tenant=') > 0 THEN
@@ -2068,8 +2083,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.set_history(queue text, keep_s bigint DEFA
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_history>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   keep_s := @alkstore@._check_option('keep_s', keep_s, 1);
   IF keep_s IS NOT DISTINCT FROM (SELECT s.history_s FROM @alkstore@._queue_setting s WHERE s.queue = set_history.queue) THEN
     RETURN false;
@@ -2097,8 +2114,11 @@ CREATE OR REPLACE FUNCTION @alkstore@.set_dead_notice(queue text, notice_queue t
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_dead_notice>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
+  notice_queue text COLLATE "C" := notice_queue;
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   IF notice_queue IS NOT NULL THEN
     notice_queue := @alkstore@._check_public_name('notice_queue', notice_queue);
   END IF;
@@ -2225,7 +2245,7 @@ SET enable_seqscan = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM @alkstore@.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
-  WHERE get_history.queue IN (h.queue, '__alkstore_any') ORDER BY h.attempt
+  WHERE get_history.queue COLLATE "C" IN (h.queue, '__alkstore_any') ORDER BY h.attempt
 $$;
 COMMENT ON FUNCTION @alkstore@.get_history(text, bigint) IS
 'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.
@@ -2285,7 +2305,7 @@ BEGIN
     RETURN @alkstore@._check_payload(value);
   EXCEPTION WHEN SQLSTATE 'AK002' THEN
     GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-    RAISE EXCEPTION USING MESSAGE = replace(SQLERRM, 'the payload', 'the ' || name), ERRCODE = 'AK002', HINT = hint;
+    RAISE EXCEPTION USING MESSAGE = replace(SQLERRM COLLATE "C", 'the payload', 'the ' || name), ERRCODE = 'AK002', HINT = hint;
   END;
 END $$;
 
@@ -2326,9 +2346,9 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   checked json;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   checked := @alkstore@._check_value('progress', progress, 8192);
   IF NOT @alkstore@._open_status(queue, job_id, attempt) THEN
     RETURN false;
@@ -2356,12 +2376,13 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_result>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   checked json;
-  cut_error text := @alkstore@._cut(error);
+  cut_error text COLLATE "C" := @alkstore@._cut(error COLLATE "C");
   acked record;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   checked := @alkstore@._check_value('result', result, 1048576);
   IF @alkstore@._history_s(queue) IS NULL THEN
     -- A child can still report that it has no result, so that its parent does not overlook it.
@@ -2556,17 +2577,18 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- claim explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<active_tenants>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
   moment timestamptz := @alkstore@._now();
   -- No name contains NUL, so the next possible name after another ends in the character 1.
-  first text := greatest(queue || '/tenant=' COLLATE "C", after || chr(1));
-  bound text := queue || '/tenant>';
-  paused text[] := '{}'::text[];
-  candidates text[];
-  doubtful text[];  -- the candidates whose first job has expired
-  expired text[] := '{}'::text[];  -- the candidates that have only expired jobs
+  first text COLLATE "C" := greatest(queue || '/tenant=', after COLLATE "C" || chr(1));
+  bound text COLLATE "C" := queue || '/tenant>';
+  paused text[] COLLATE "C" := '{}'::text[];
+  candidates text[] COLLATE "C";
+  doubtful text[] COLLATE "C";  -- the candidates whose first job has expired
+  expired text[] COLLATE "C" := '{}'::text[];  -- the candidates that have only expired jobs
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
   n := @alkstore@._check_option('n', n, 1);
   IF queue <> @alkstore@._base_queue(queue) THEN  -- a tenant has no tenants
     RETURN;
@@ -2928,7 +2950,10 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- ack_batch explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<add_children>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
+  child_queue text COLLATE "C" := @alkstore@._check_public_name('child_queue', child_queue);
   parent record;
   batch record;
   ids bigint[];
@@ -2940,8 +2965,6 @@ DECLARE
   wrong bigint;
   watched_id bigint;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
-  child_queue := @alkstore@._check_public_name('child_queue', child_queue);
   ids := ARRAY(SELECT DISTINCT c.id FROM unnest(child_ids) c (id) ORDER BY c.id);
   IF child_ids IS NULL OR array_position(ids, NULL) IS NOT NULL THEN
     RAISE EXCEPTION 'invalid_option: a child ID is NULL'
@@ -3322,8 +3345,8 @@ SET enable_seqscan = off
 AS $$
 BEGIN
   RETURN coalesce(
-    (SELECT j.notice AND j.queue = is_notice.queue FROM @alkstore@._job j WHERE j.id = job_id),
-    (SELECT d.notice AND d.queue = is_notice.queue FROM @alkstore@._dead_job d WHERE d.id = job_id),
+    (SELECT j.notice AND j.queue = is_notice.queue COLLATE "C" FROM @alkstore@._job j WHERE j.id = job_id),
+    (SELECT d.notice AND d.queue = is_notice.queue COLLATE "C" FROM @alkstore@._dead_job d WHERE d.id = job_id),
     false);
 END $$;
 COMMENT ON FUNCTION @alkstore@.is_notice(text, bigint) IS
@@ -3443,6 +3466,8 @@ AS $$ SELECT left(error, 65536) $$;
 --   2  Blocked behind another job of its serial_key. _job.ready is NULL.
 -- The head of a key is the job that has started or may start next: the first by (turn, job_id) that is not blocked.
 --
+-- A row is an orphan if its job is missing, as after a restore without the rows of _job. The call that meets it deletes it.
+--
 -- Only a job with a debounce key, which is a serial_key with the prefix `debounce=`, can have an initial delay or an expiry.
 CREATE TABLE IF NOT EXISTS @alkstore@._keyed_job (
   job_id     bigint PRIMARY KEY,
@@ -3470,6 +3495,18 @@ BEGIN
       USING ERRCODE = 'AK003', HINT = 'Such a job would block the later jobs with the same serial_key.';
   END IF;
   RETURN serial_key;
+END $$;
+
+-- True if _keyed_job has a row with this ID that belongs to no job. A job without keys can have the same ID if the sequence was
+-- reset. One statement reads both tables, so a job that is ending at this moment does not count.
+CREATE OR REPLACE FUNCTION @alkstore@._is_orphan(job_id bigint) RETURNS boolean
+LANGUAGE plpgsql STABLE
+AS $$
+BEGIN
+  PERFORM FROM @alkstore@._keyed_job k
+  WHERE k.job_id = _is_orphan.job_id
+    AND (SELECT coalesce(j.unique_key, j.serial_key) FROM @alkstore@._job j WHERE j.id = _is_orphan.job_id) IS NULL;
+  RETURN FOUND;
 END $$;
 
 -- Inserts a job with keys and returns its ID, or NULL if a job with the same unique_key (the "twin") is waiting for its first
@@ -3512,9 +3549,14 @@ BEGIN
     END IF;
     -- The lock keeps the twin from being claimed until this transaction ends, so that its handler sees what the caller has
     -- written. Taking the lock can also wait.
-    SELECT j.expires_at INTO twin_expires_at FROM @alkstore@._job j WHERE j.id = twin AND j.attempts = 0 FOR KEY SHARE;
+    SELECT j.expires_at INTO twin_expires_at FROM @alkstore@._job j
+    WHERE j.id = twin AND j.attempts = 0 AND j.unique_key IS NOT NULL
+    FOR KEY SHARE;
     IF FOUND AND (twin_expires_at IS NULL OR twin_expires_at >= @alkstore@._now()) THEN
       RETURN NULL;
+    END IF;
+    IF @alkstore@._is_orphan(twin) THEN
+      PERFORM @alkstore@._leave(ARRAY[twin]);
     END IF;
     -- If the sequence is behind, the conflict may have been on the ID. Retrying with the same ID would loop forever.
     IF EXISTS (SELECT FROM @alkstore@._keyed_job k WHERE k.job_id = new_id) THEN
@@ -3626,7 +3668,8 @@ BEGIN
       FROM @alkstore@._keyed_job o WHERE o.job_id = ANY (job_ids)
       OFFSET 0) k
     WHERE (SELECT l.job_id FROM @alkstore@._keyed_job l WHERE l.job_id = k.job_id FOR UPDATE SKIP LOCKED) IS NULL
-      OR k.next_id IS NOT NULL AND (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL);
+      OR k.next_id IS NOT NULL AND (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NULL
+        AND (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id) IS NOT NULL);  -- an orphan has no row to lock
 END $$;
 
 -- For calls that delete in steps: returns the serial jobs in `kept`, and those of `job_ids` that precede one of them in its serial_key.
@@ -3694,9 +3737,12 @@ BEGIN
           next_id := @alkstore@._successor(line.queue, line.serial_key);
           EXIT WHEN next_id IS NULL;
           UPDATE @alkstore@._job j SET ready = (j.due_at <= moment) WHERE j.id = next_id AND (j.ready IS NULL) IS TRUE;
-          CONTINUE WHEN NOT FOUND;
-          UPDATE @alkstore@._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
-          EXIT;
+          IF FOUND THEN
+            UPDATE @alkstore@._keyed_job k SET turn = 1 WHERE k.job_id = next_id;
+            EXIT;
+          ELSIF @alkstore@._is_orphan(next_id) THEN
+            DELETE FROM @alkstore@._keyed_job k WHERE k.job_id = next_id;
+          END IF;
         END LOOP;
       END LOOP;
     END IF;
@@ -3705,6 +3751,29 @@ BEGIN
     CONTINUE WHEN name = woken;
     woken := @alkstore@._wake(name);
   END LOOP;
+END $$;
+
+-- For claims: if the head of a serial_key is an orphan, deletes all orphans of that key and returns true. The lock leaves this to one
+-- of several concurrent claims.
+CREATE OR REPLACE FUNCTION @alkstore@._free_serial_key(queue text, serial_key text, head bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  orphans bigint[];
+BEGIN
+  IF NOT @alkstore@._is_orphan(head) THEN
+    RETURN false;
+  END IF;
+  PERFORM FROM @alkstore@._keyed_job k WHERE k.job_id = head FOR UPDATE SKIP LOCKED;
+  IF NOT FOUND THEN
+    RETURN false;
+  END IF;
+  orphans := ARRAY(
+    SELECT k.job_id FROM @alkstore@._keyed_job k
+    WHERE k.queue = _free_serial_key.queue AND k.serial_key = _free_serial_key.serial_key
+      AND (SELECT j.serial_key FROM @alkstore@._job j WHERE j.id = k.job_id) IS NULL);
+  PERFORM @alkstore@._leave(orphans);
+  RETURN true;
 END $$;
 
 -- Deletes a job with keys, a slot (admit.sql) or a batch (children.sql) for ack and cancel, and returns whether it did. cancel
@@ -3820,26 +3889,27 @@ CREATE OR REPLACE FUNCTION @alkstore@.enqueue(
 RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+<<enqueue>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
   checked json;
   moment timestamptz;
   job_id bigint;
 BEGIN
   IF unique_key IS NOT NULL OR serial_key IS NOT NULL THEN
     RETURN @alkstore@._enqueue_keyed(
-      @alkstore@._check_public_name('queue', queue), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
+      queue, @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
-      CASE WHEN unique_key IS NOT NULL THEN @alkstore@._check_name('unique_key', unique_key) END,
-      CASE WHEN serial_key IS NOT NULL THEN @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s) END);
+      CASE WHEN unique_key IS NOT NULL THEN @alkstore@._check_name('unique_key', unique_key COLLATE "C") END,
+      CASE WHEN serial_key IS NOT NULL THEN @alkstore@._check_serial(serial_key COLLATE "C", delay_s, run_at, expires_s) END);
   ELSIF run_at IS NOT NULL OR coalesce(
     delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) IS NOT NULL
   THEN
     RETURN @alkstore@._enqueue(
-      @alkstore@._check_public_name('queue', queue), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
+      queue, @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   END IF;
   -- Most jobs have no options. They are inserted here, because calling _enqueue would make the enqueue 3% slower.
-  queue := @alkstore@._check_public_name('queue', queue);
   checked := @alkstore@._check_payload(payload);
   moment := @alkstore@._now();
   INSERT INTO @alkstore@._job AS j (
@@ -3883,13 +3953,15 @@ CREATE OR REPLACE FUNCTION @alkstore@.enqueue_batch(
 RETURNS SETOF bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+<<enqueue_batch>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
+  serial_key text COLLATE "C" := serial_key;
   batch json;
   moment timestamptz := @alkstore@._now();
   due_at timestamptz := timestamptz '-infinity';
   expires_at timestamptz;
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
   batch := @alkstore@._check_batch(payloads);
   IF serial_key IS NOT NULL THEN
     serial_key := @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s);
@@ -4019,17 +4091,19 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- A plan that was made for an empty table would read all keys.
 SET enable_seqscan = off SET enable_bitmapscan = off
 AS $$
+<<enqueue_once>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
+  idempotency_key text COLLATE "C" := @alkstore@._check_name('idempotency_key', idempotency_key);
+  serial_key text COLLATE "C" := serial_key;
   max_task_bytes CONSTANT int := 255;
   moment timestamptz := @alkstore@._now();
-  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
+  own_suffix text COLLATE "C" := substr(queue, strpos(queue || '/tenant=', '/tenant='));
   place tid;
   is_expired boolean;
-  json_text text;
-  task_name text;
+  json_text text COLLATE "C";
+  task_name text COLLATE "C";
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
-  idempotency_key := @alkstore@._check_name('idempotency_key', idempotency_key);
   idempotency_ttl_s := coalesce(@alkstore@._check_option('idempotency_ttl_s', idempotency_ttl_s, 1), 86400);
   IF unique_key IS NOT NULL THEN
     RAISE EXCEPTION 'invalid_option: idempotency_key cannot be combined with unique_key'
@@ -4289,7 +4363,7 @@ BEGIN
     IF job.serial_key IS NOT NULL THEN
       successor := @alkstore@._successor(job.queue, job.serial_key);
       PERFORM FROM @alkstore@._job j WHERE j.id = successor FOR NO KEY UPDATE SKIP LOCKED;
-      CONTINUE WHEN successor IS NOT NULL AND NOT FOUND;
+      CONTINUE WHEN successor IS NOT NULL AND NOT FOUND AND NOT @alkstore@._is_orphan(successor);
     END IF;
     CONTINUE WHEN job.tracked AND @alkstore@._lock_tracked(ARRAY[job.id], true) <> '{}';  -- likewise for the parent of a child
     locked := locked || job.id;
@@ -4472,8 +4546,14 @@ BEGIN
       passed := passed || ARRAY[line.serial_key];
       -- The other jobs may be blocked only if the head is certain to unblock one when it ends. This lock makes the deletion of the
       -- head wait for this transaction. If the head is being claimed or deleted right now, the other jobs stay ready.
-      PERFORM FROM @alkstore@._job j WHERE j.id = line.head FOR KEY SHARE SKIP LOCKED;
-      CONTINUE WHEN NOT FOUND;
+      PERFORM FROM @alkstore@._job j WHERE j.id = line.head AND j.serial_key IS NOT NULL FOR KEY SHARE SKIP LOCKED;
+      IF NOT FOUND THEN
+        IF @alkstore@._free_serial_key(queue, line.serial_key, line.head) THEN
+          budget := budget - 20;
+          passed := trim_array(passed, 1);  -- the key has a new head, which the next round may pick
+        END IF;
+        CONTINUE;
+      END IF;
       -- This update changes no value. It gives a transaction that ends the head with an older snapshot a serialization failure,
       -- since that transaction would not see the blocked jobs.
       UPDATE @alkstore@._keyed_job k SET turn = k.turn
@@ -5001,13 +5081,14 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- every call.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
   RETURN QUERY
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
     c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(claim.queue, claim.worker_id, claim.n, NULL, true, NULL, NULL) c
+  FROM @alkstore@._claim(queue, worker_id COLLATE "C", n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION @alkstore@.claim(text, text, bigint) IS
@@ -5164,12 +5245,14 @@ RETURNS SETOF @alkstore@.claimed_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET lock_timeout = '200ms'
 AS $$
+<<find_claims>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
+  instance text COLLATE "C" := instance;
   moment timestamptz := @alkstore@._now();
   receipt @alkstore@._receipt%ROWTYPE;
-  limited_queues text[];
+  limited_queues text[] COLLATE "C";
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   instance := @alkstore@._check_request(instance, request);
   IF peek IS NOT TRUE THEN
     -- If the claim has inserted its receipt, this waits for it to commit or roll back.
@@ -5227,12 +5310,13 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- These planner settings must match those of claim. claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
+  worker_id text COLLATE "C" := @alkstore@._check_name('worker_id', worker_id);
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
-  worker_id := @alkstore@._check_name('worker_id', worker_id);
   capacity := coalesce(@alkstore@._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM @alkstore@._claim(claim_with_capacity.queue, claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  SELECT * FROM @alkstore@._claim(queue, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
   ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION @alkstore@.claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -5273,7 +5357,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   PERFORM set_config('alkstore._prefetch_keys', 'on', true);
-  RETURN QUERY SELECT * FROM @alkstore@.claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request);
+  RETURN QUERY SELECT * FROM @alkstore@.claim_with_capacity(queue COLLATE "C", worker_id, n, capacity, idle, instance, request);
   PERFORM set_config('alkstore._prefetch_keys', '', true);
 END $$;
 COMMENT ON FUNCTION @alkstore@.claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -5306,12 +5390,13 @@ CREATE OR REPLACE FUNCTION @alkstore@.ack(queue text, job_id bigint, attempt big
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<ack>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF @alkstore@._has_settings() THEN
     -- This repeats _history_s, because the call would make the acks of all other queues slower.
     SELECT s.history_s INTO keep_s FROM @alkstore@._queue_setting s WHERE s.queue = ack.queue;
@@ -5358,7 +5443,9 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- so with millions of jobs it would compile the statement in every call.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<ack_batch>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   -- Usually all jobs have the same attempt number, 1. Then the attempt does not have to be looked up for each job.
   common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
@@ -5371,7 +5458,6 @@ DECLARE
   keep_s bigint;
   recorded bigint[];
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF ack_batch.job_ids IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids is NULL'
       USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass an empty array.';
@@ -5522,11 +5608,12 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<retry>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   job record;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF delay_s IS NOT NULL THEN
     delay_s := @alkstore@._check_option('delay_s', delay_s, 0);
   END IF;
@@ -5536,7 +5623,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  RETURN @alkstore@._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s);
+  RETURN @alkstore@._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error COLLATE "C", delay_s);
 END $$;
 COMMENT ON FUNCTION @alkstore@.retry(text, bigint, bigint, text, bigint) IS
 'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter
@@ -5595,7 +5682,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 BEGIN
-  RETURN @alkstore@._release(@alkstore@._check_name('queue', queue), job_id, attempt, NULL, @alkstore@._now());
+  RETURN @alkstore@._release(@alkstore@._check_name('queue', queue COLLATE "C"), job_id, attempt, NULL, @alkstore@._now());
 END $$;
 COMMENT ON FUNCTION @alkstore@.release(text, bigint, bigint) IS
 'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
@@ -5618,7 +5705,7 @@ SET enable_seqscan = off
 AS $$
 BEGIN
   RETURN @alkstore@._release(
-    @alkstore@._check_name('queue', queue), job_id, attempt, @alkstore@._check_option('delay_s', delay_s, 0), @alkstore@._now());
+    @alkstore@._check_name('queue', queue COLLATE "C"), job_id, attempt, @alkstore@._check_option('delay_s', delay_s, 0), @alkstore@._now());
 END $$;
 COMMENT ON FUNCTION @alkstore@.release(text, bigint, bigint, bigint) IS
 'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The
@@ -5645,17 +5732,18 @@ CREATE OR REPLACE FUNCTION @alkstore@.fail(queue text, job_id bigint, attempt bi
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<fail>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   ids bigint[];
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   ids := ARRAY(
     SELECT j.id FROM @alkstore@._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
   moment := @alkstore@._now();  -- the lock may have involved a wait, and the retention period starts after it
-  RETURN 1 = @alkstore@._bury(ids, coalesce(@alkstore@._cut(fail.error), 'failed'), moment, NULL, true);
+  RETURN 1 = @alkstore@._bury(ids, coalesce(@alkstore@._cut(fail.error COLLATE "C"), 'failed'), moment, NULL, true);
 END $$;
 COMMENT ON FUNCTION @alkstore@.fail(text, bigint, bigint, text) IS
 'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
@@ -5680,11 +5768,12 @@ CREATE OR REPLACE FUNCTION @alkstore@.heartbeat(queue text, job_id bigint, attem
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<heartbeat>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
   moment timestamptz := @alkstore@._now();
   waited_s float8;
 BEGIN
-  queue := @alkstore@._check_name('queue', queue);
   IF extend_s IS NOT NULL THEN
     extend_s := @alkstore@._check_option('extend_s', extend_s, 1);
   END IF;
@@ -6019,13 +6108,15 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
+  outcomes text[] COLLATE "C" := outcomes;
+  errors text[] COLLATE "C" := errors;
   moment timestamptz := @alkstore@._now();
   others bigint[];  -- the positions of the outcomes that are still to be sent, or NULL
   retried bigint[];
-  results text[];
+  results text[] COLLATE "C";
   item record;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';
@@ -6165,8 +6256,9 @@ CREATE OR REPLACE FUNCTION @alkstore@.cancel(queue text, job_id bigint) RETURNS 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
   RETURN @alkstore@._cancel(queue, job_id);
 END $$;
 COMMENT ON FUNCTION @alkstore@.cancel(text, bigint) IS
@@ -6571,11 +6663,11 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 SET jit = off
 AS $$
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
   root bigint := job_id;
   begun record;
   walked record;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
   n := coalesce(@alkstore@._check_option('n', n, 0), 1000);
 
   -- 1. Mark the batch, so that its parent cannot start and it gains no children.
@@ -6728,11 +6820,12 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<reschedule>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   expires_at timestamptz;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   PERFORM @alkstore@._check_options(moment, delay_s, run_at, priority, NULL, NULL, NULL, NULL, NULL);
   -- A job that a claim has set aside as expired (walk.sql) stays expired even if the clock is set back.
   SELECT CASE WHEN j.ready IS NULL AND j.expires_at IS NOT NULL AND j.serial_key IS NULL THEN '-infinity' ELSE j.expires_at END
@@ -6775,7 +6868,10 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<replace_job>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
+  unique_key text COLLATE "C" := @alkstore@._check_name('unique_key', unique_key);
   checked json;
   twin bigint;
   job record;
@@ -6783,8 +6879,6 @@ DECLARE
   latest timestamptz;
   is_overdue boolean;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
-  unique_key := @alkstore@._check_name('unique_key', unique_key);
   checked := @alkstore@._check_payload(payload);
   delay_s := @alkstore@._check_option('delay_s', delay_s, 0);
   IF @alkstore@._check_option('max_delay_s', max_delay_s, 0) IS NOT NULL AND delay_s IS NULL THEN
@@ -6851,13 +6945,14 @@ CREATE OR REPLACE FUNCTION @alkstore@.set_payload(queue text, job_id bigint, pay
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_payload>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   checked json;
   is_live boolean;
   is_notice boolean;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   checked := @alkstore@._check_payload(payload);
   LOOP
     SELECT j.notice INTO is_notice FROM @alkstore@._job j
@@ -6916,13 +7011,14 @@ RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
+  unique_key text COLLATE "C" := @alkstore@._check_name('unique_key', unique_key);
   key_bytes bytea := convert_to(unique_key, 'UTF8');
+  serial_key text COLLATE "C" := @alkstore@._check_name('serial_key', coalesce(
+    serial_key COLLATE "C",
+    'debounce=' || CASE WHEN octet_length(key_bytes) > 246 THEN encode(sha256(key_bytes), 'hex') ELSE unique_key END));
   job_id bigint;
 BEGIN
   -- Every option is validated first, so that an error does not depend on whether a job is waiting.
-  unique_key := @alkstore@._check_name('unique_key', unique_key);
-  serial_key := @alkstore@._check_name('serial_key', coalesce(
-    serial_key, 'debounce=' || CASE WHEN octet_length(key_bytes) > 246 THEN encode(sha256(key_bytes), 'hex') ELSE unique_key END));
   max_delay_s := @alkstore@._check_option('max_delay_s', max_delay_s, 0);
   PERFORM @alkstore@._check_options(
     @alkstore@._now(), delay_s, NULL, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
@@ -6939,12 +7035,12 @@ BEGIN
 
   -- After replace_job has found no job, another producer can add one. Stopping at the duplicate would lose this payload.
   FOR round IN 1..100 LOOP
-    IF @alkstore@.replace_job(queue, unique_key, payload, delay_s, max_delay_s) THEN
+    IF @alkstore@.replace_job(queue COLLATE "C", unique_key, payload, delay_s, max_delay_s) THEN
       RETURN NULL;
     END IF;
     job_id := @alkstore@._enqueue_keyed(
-      queue, @alkstore@._check_payload(payload), least(delay_s, max_delay_s), NULL, priority, expires_s, max_attempts, visibility_timeout_s,
-      backoff_base_s, dead_letter_retention_s, unique_key, serial_key);
+      queue COLLATE "C", @alkstore@._check_payload(payload), least(delay_s, max_delay_s), NULL, priority, expires_s, max_attempts,
+      visibility_timeout_s, backoff_base_s, dead_letter_retention_s, unique_key, serial_key);
     IF job_id IS NOT NULL THEN
       RETURN job_id;
     END IF;
@@ -6982,12 +7078,13 @@ CREATE OR REPLACE FUNCTION @alkstore@.revive(queue text, job_id bigint) RETURNS 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<revive>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
-  key text;
+  key text COLLATE "C";
   claims bigint;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   WITH risen AS (
     DELETE FROM @alkstore@._dead_job d
     WHERE d.id = (
@@ -7040,8 +7137,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.discard(queue text, job_id bigint) RETURNS
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<discard>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   DELETE FROM @alkstore@._dead_job d
   WHERE d.id = (
     SELECT l.id FROM @alkstore@._dead_job l WHERE l.id = discard.job_id AND l.queue = discard.queue FOR UPDATE SKIP LOCKED);
@@ -7218,8 +7317,10 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@.sweep_expired(queue text, n bigint, OUT expired bigint, OUT pruned bigint)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+<<sweep_expired>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
   SELECT s.expired, s.pruned INTO expired, pruned FROM @alkstore@._sweep_expired(sweep_expired.queue, sweep_expired.n) s;
 END $$;
 COMMENT ON FUNCTION @alkstore@.sweep_expired(text, bigint) IS
@@ -7239,7 +7340,7 @@ Example:
 -- the function, and a call of a function with OUT arguments fails if the function is dropped while the call waits.
 CREATE OR REPLACE FUNCTION @alkstore@.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT s.expired, s.pruned FROM @alkstore@.sweep_expired(queue, NULL) s $$;
+AS $$ SELECT s.expired, s.pruned FROM @alkstore@.sweep_expired(queue COLLATE "C", NULL) s $$;
 COMMENT ON FUNCTION @alkstore@.sweep_expired(text) IS
 'Moves the pending and processing jobs of `queue` that are past their `expires_at` to the dead-letter queue, with the
 `last_error` `expired`. Also deletes dead jobs that are older than their `dead_letter_retention_s`, and history
@@ -7268,11 +7369,13 @@ CREATE OR REPLACE FUNCTION @alkstore@.next_due(queue text) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET enable_bitmapscan = off
 AS $$
+<<next_due>>
 DECLARE
+  queue text COLLATE "C" := queue;
   moment timestamptz := @alkstore@._now();
   ready_since timestamptz;
   due timestamptz;
-  name text;
+  name text COLLATE "C";
   l @alkstore@._queue_limit%ROWTYPE;
 BEGIN
   -- The size check is explained in pause.sql.
@@ -7334,15 +7437,16 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- claim explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<claim_job>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
+  worker_id text COLLATE "C" := @alkstore@._check_name('worker_id', worker_id);
   moment timestamptz := @alkstore@._now();
   picked bigint[];
   seen_attempts bigint;
   admitted @alkstore@._admission;
   keep_s bigint;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_public_name('queue', queue));
-  worker_id := @alkstore@._check_name('worker_id', worker_id);
   IF @alkstore@._is_paused(queue) THEN
     RETURN;
   END IF;
@@ -7520,9 +7624,10 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@.acquire_lock(name text, owner text, ttl_s bigint) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  RETURN @alkstore@._acquire_lock(acquire_lock.name, acquire_lock.owner, acquire_lock.ttl_s);
+  RETURN @alkstore@._acquire_lock(name, owner COLLATE "C", ttl_s);
 END $$;
 COMMENT ON FUNCTION @alkstore@.acquire_lock(text, text, bigint) IS
 'Acquires the lock `name` for `owner` for `ttl_s` seconds. If `owner` already holds the lock, it is renewed. The lock
@@ -7544,11 +7649,12 @@ CREATE OR REPLACE FUNCTION @alkstore@.renew_lock(name text, owner text, ttl_s bi
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<renew_lock>>
 DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
+  owner text COLLATE "C" := @alkstore@._check_name('owner', owner);
   moment timestamptz := @alkstore@._now();
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  owner := @alkstore@._check_name('owner', owner);
   ttl_s := @alkstore@._check_ttl(ttl_s);
   -- Locking the row may wait for another transaction and the lock may expire meanwhile, so the clock is read again afterwards.
   PERFORM FROM @alkstore@._lock l WHERE l.name = renew_lock.name AND l.owner = renew_lock.owner AND (l.expires_at >= moment) IS TRUE FOR UPDATE;
@@ -7601,9 +7707,10 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@.release_lock(name text, owner text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  RETURN @alkstore@._release_lock(release_lock.name, release_lock.owner);
+  RETURN @alkstore@._release_lock(name, owner COLLATE "C");
 END $$;
 COMMENT ON FUNCTION @alkstore@.release_lock(text, text) IS
 'Releases the lock `name`, held by `owner`.
@@ -7813,14 +7920,16 @@ RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<schedule>>
 DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
   seconds bigint;
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  queue := @alkstore@._check_public_name('queue', queue);
-  seconds := @alkstore@._interval_s(spec);
+  seconds := @alkstore@._interval_s(spec COLLATE "C");
   PERFORM @alkstore@._save_schedule(
-    name, spec, seconds, queue, @alkstore@._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+    name, spec COLLATE "C", seconds, queue, @alkstore@._check_payload(payload), priority, max_attempts, expires_s, start_at,
+    unique_key, serial_key);
   DELETE FROM @alkstore@._schedule_detail d WHERE d.name = schedule.name AND d.fired_until IS NULL;
   UPDATE @alkstore@._schedule_detail d SET
     catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '{}'
@@ -7918,12 +8027,13 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<extend_calendar>>
 DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
   checked json;
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  checked := @alkstore@._check_calendar(spec, run_times, payloads);
-  PERFORM FROM @alkstore@._schedule s WHERE s.name = extend_calendar.name AND s.spec = extend_calendar.spec FOR UPDATE;
+  checked := @alkstore@._check_calendar(spec COLLATE "C", run_times, payloads);
+  PERFORM FROM @alkstore@._schedule s WHERE s.name = extend_calendar.name AND s.spec = extend_calendar.spec COLLATE "C" FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;
@@ -7961,7 +8071,12 @@ RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_schedule>>
 DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
+  spec text COLLATE "C" := spec;
+  catch_up text COLLATE "C" := catch_up;
   seconds bigint := 0::bigint;
   run_payloads json;
   content json;
@@ -7969,8 +8084,6 @@ DECLARE
   moment timestamptz;
   after timestamptz;
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
-  queue := @alkstore@._check_public_name('queue', queue);
   IF run_times IS NULL THEN
     seconds := @alkstore@._interval_s(spec);
   ELSE
@@ -7989,7 +8102,8 @@ BEGIN
   END IF;
   PERFORM @alkstore@._check_options(NULL, NULL, NULL, NULL, NULL, NULL, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   previous := @alkstore@._save_schedule(
-    name, spec, seconds, queue, @alkstore@._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+    name, spec, seconds, queue, @alkstore@._check_payload(payload), priority, max_attempts, expires_s, start_at,
+    unique_key COLLATE "C", serial_key);
 
   moment := @alkstore@._now();
   IF run_times IS NULL OR previous.interval_s IS DISTINCT FROM 0 THEN
@@ -8063,8 +8177,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.unschedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<unschedule>>
+DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
   DELETE FROM @alkstore@._schedule s WHERE s.name = unschedule.name;
   IF NOT FOUND THEN
     RETURN false;
@@ -8347,7 +8463,9 @@ RETURNS SETOF @alkstore@.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<fire_schedules>>
 DECLARE
+  name text COLLATE "C" := name;
   moment timestamptz := @alkstore@._now();
   due @alkstore@._schedule%ROWTYPE;
   detail @alkstore@._schedule_detail%ROWTYPE;
@@ -8422,8 +8540,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.pause_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<pause_schedule>>
+DECLARE
+  name text COLLATE "C" := @alkstore@._check_public_name('name', name);
 BEGIN
-  name := @alkstore@._check_public_name('name', name);
   PERFORM FROM @alkstore@._schedule s WHERE s.name = pause_schedule.name FOR UPDATE;
   IF FOUND THEN
     INSERT INTO @alkstore@._schedule_state AS t (name, paused_at) VALUES (pause_schedule.name, @alkstore@._now())
@@ -8450,8 +8570,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.resume_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<resume_schedule>>
+DECLARE
+  name text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
 BEGIN
-  name := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
   PERFORM FROM @alkstore@._schedule s WHERE s.name = resume_schedule.name FOR UPDATE;
   IF NOT FOUND OR NOT EXISTS (SELECT FROM @alkstore@._schedule_state t WHERE t.name = resume_schedule.name AND t.paused_at IS NOT NULL) THEN
     RETURN false;
@@ -8500,8 +8622,10 @@ CREATE OR REPLACE FUNCTION @alkstore@.trigger_schedule(name text) RETURNS SETOF 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<trigger_schedule>>
+DECLARE
+  name text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
 BEGIN
-  name := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
   RETURN QUERY SELECT * FROM @alkstore@._trigger(trigger_schedule.name, @alkstore@._now(), NULL);
 END $$;
 COMMENT ON FUNCTION @alkstore@.trigger_schedule(text) IS
@@ -8548,10 +8672,11 @@ RETURNS SETOF @alkstore@.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<trigger_run>>
 DECLARE
+  name text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
   content json;
 BEGIN
-  name := @alkstore@._pin_shard(@alkstore@._check_public_name('name', name));
   IF payload IS NOT NULL THEN
     content := @alkstore@._check_payload(payload);
   END IF;
@@ -8592,7 +8717,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.lead_schedules(owner text, ttl_s bigint) RETURNS boolean
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._acquire_lock('__alkstore_scheduler', lead_schedules.owner, lead_schedules.ttl_s) $$;
+AS $$ SELECT @alkstore@._acquire_lock('__alkstore_scheduler', lead_schedules.owner COLLATE "C", lead_schedules.ttl_s) $$;
 COMMENT ON FUNCTION @alkstore@.lead_schedules(text, bigint) IS
 'Makes `owner` the leader among the schedulers for `ttl_s` seconds, or renews its leadership. Having a leader avoids
 redundant work, but `fire_schedules` is correct without one.
@@ -8606,7 +8731,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.resign_schedules(owner text) RETURNS boolean
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._release_lock('__alkstore_scheduler', resign_schedules.owner) $$;
+AS $$ SELECT @alkstore@._release_lock('__alkstore_scheduler', resign_schedules.owner COLLATE "C") $$;
 COMMENT ON FUNCTION @alkstore@.resign_schedules(text) IS
 'Gives up the leadership of `owner`, so that another scheduler can take over without waiting for it to expire.
 
@@ -8788,8 +8913,10 @@ END $$;
 CREATE OR REPLACE FUNCTION @alkstore@.publish(stream text, payload anycompatible) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
 BEGIN
-  stream := @alkstore@._publish(@alkstore@._check_public_name('stream', stream), ARRAY[@alkstore@._check_payload(payload)]);
+  stream := @alkstore@._publish(stream, ARRAY[@alkstore@._check_payload(payload)]);
 END $$;
 COMMENT ON FUNCTION @alkstore@.publish(text, anycompatible) IS
 'Appends an event to `stream`. The event is part of the caller''s transaction: it gets its offset and becomes readable
@@ -8806,9 +8933,9 @@ CREATE OR REPLACE FUNCTION @alkstore@.publish_batch(stream text, payloads anycom
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
   batch json;
 BEGIN
-  stream := @alkstore@._check_public_name('stream', stream);
   batch := @alkstore@._check_batch(payloads);
   stream := @alkstore@._publish(stream, ARRAY(SELECT json_array_elements(batch)));
 END $$;
@@ -8831,9 +8958,11 @@ CREATE OR REPLACE FUNCTION @alkstore@.subscribe(stream text, consumer text, afte
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<subscribe>>
+DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
+  consumer text COLLATE "C" := @alkstore@._check_name('consumer', consumer);
 BEGIN
-  stream := @alkstore@._check_public_name('stream', stream);
-  consumer := @alkstore@._check_name('consumer', consumer);
   after := @alkstore@._check_offset('after', after);
   -- Check first, so that an application that subscribes at every startup neither writes nor waits.
   IF EXISTS (SELECT FROM @alkstore@._consumer c WHERE c.stream = subscribe.stream AND c.name = subscribe.consumer) THEN
@@ -8932,7 +9061,9 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- A cached plan outlives the statistics that it was based on, so force the ordered index scan regardless of the estimates.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<read_stream>>
 DECLARE
+  stream text COLLATE "C" := stream;
   settled bigint;
 BEGIN
   IF (consumer IS NULL) = (after IS NULL) THEN
@@ -8941,7 +9072,7 @@ BEGIN
   END IF;
   IF after IS NULL THEN
     SELECT c.event_offset INTO after FROM @alkstore@._consumer c
-    WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer;
+    WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer COLLATE "C";
   END IF;
   settled := @alkstore@._settled_offset(stream, after);
   RETURN QUERY
@@ -8973,10 +9104,10 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  settled bigint := @alkstore@._settled_offset(stream, 0);  -- must be a separate statement from the query below
+  settled bigint := @alkstore@._settled_offset(stream COLLATE "C", 0);  -- must be a separate statement from the query below
 BEGIN
   RETURN coalesce((
-    SELECT max(p.event_offset) FROM @alkstore@._place p WHERE p.stream = last_offset.stream AND p.event_offset <= settled), 0);
+    SELECT max(p.event_offset) FROM @alkstore@._place p WHERE p.stream = last_offset.stream COLLATE "C" AND p.event_offset <= settled), 0);
 END $$;
 COMMENT ON FUNCTION @alkstore@.last_offset(text) IS
 'Returns the offset of the last readable event of `stream`, or 0 if there is none. Pass it to `subscribe` to receive
@@ -8997,11 +9128,12 @@ CREATE OR REPLACE FUNCTION @alkstore@.save_offset(stream text, consumer text, ev
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<save_offset>>
 DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
+  consumer text COLLATE "C" := @alkstore@._check_name('consumer', consumer);
   moment timestamptz := @alkstore@._now();
 BEGIN
-  stream := @alkstore@._check_public_name('stream', stream);
-  consumer := @alkstore@._check_name('consumer', consumer);
   IF event_offset IS NULL THEN
     RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
@@ -9037,9 +9169,11 @@ CREATE OR REPLACE FUNCTION @alkstore@.unsubscribe(stream text, consumer text) RE
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<unsubscribe>>
+DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
+  consumer text COLLATE "C" := @alkstore@._check_name('consumer', consumer);
 BEGIN
-  stream := @alkstore@._check_public_name('stream', stream);
-  consumer := @alkstore@._check_name('consumer', consumer);
   DELETE FROM @alkstore@._consumer c WHERE c.stream = unsubscribe.stream AND c.name = unsubscribe.consumer;
   RETURN FOUND;
 END $$;
@@ -9063,11 +9197,12 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- Force index scans regardless of the statistics, so that every trim visits the events in the same order.
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<trim_stream>>
 DECLARE
+  stream text COLLATE "C" := @alkstore@._check_public_name('stream', stream);
   up_to bigint;
   trimmed bigint;
 BEGIN
-  stream := @alkstore@._check_public_name('stream', stream);
   n := @alkstore@._check_option('n', n, 1);
   -- least ignores NULL, so either bound may be absent. With no consumers and no event_offset, nothing is deleted.
   SELECT least(trim_stream.event_offset, min(c.event_offset)) INTO up_to FROM @alkstore@._consumer c WHERE c.stream = trim_stream.stream;
@@ -9110,9 +9245,9 @@ CREATE OR REPLACE FUNCTION @alkstore@.notify(channel text, payload anycompatible
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
-  message text;
+  channel text COLLATE "C" := @alkstore@._check_public_name('channel', channel);
+  message text COLLATE "C";
 BEGIN
-  channel := @alkstore@._check_public_name('channel', channel);
   message := @alkstore@._check_payload(payload)::text;
   -- PostgreSQL requires a NOTIFY payload to be shorter than 8000 bytes.
   IF octet_length(message) > 7999 THEN
@@ -9354,15 +9489,15 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
-  base text := @alkstore@._reported_queue(@alkstore@._check_name('queue', queue));
+  base text COLLATE "C" := @alkstore@._reported_queue(@alkstore@._check_name('queue', queue COLLATE "C"));
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports @alkstore@._task_activity[] := ARRAY(
     SELECT r FROM @alkstore@._check_tasks(format('%s', tasks)) r ORDER BY r.task);
   moment timestamptz;
   part @alkstore@._task_activity;
   parts @alkstore@._task_activity[];
-  name text;
-  names text[];  -- the queue's task names, which are read only if a report has a new one
+  name text COLLATE "C";
+  names text[] COLLATE "C";  -- the queue's task names, which are read only if a report has a new one
 BEGIN
   -- Without this lock, concurrent calls could each take the last free place for a name.
   PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._task_activity ' || base, 0));
@@ -9577,11 +9712,12 @@ RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<check_in>>
 DECLARE
+  worker_id text COLLATE "C" := @alkstore@._check_name('worker_id', worker_id);
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
   moment timestamptz := @alkstore@._now();
 BEGIN
-  worker_id := @alkstore@._check_name('worker_id', worker_id);
-  queue := @alkstore@._check_name('queue', queue);
   IF handlers IS NULL THEN
     RAISE EXCEPTION 'invalid_option: handlers is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;
@@ -9629,10 +9765,11 @@ CREATE OR REPLACE FUNCTION @alkstore@.check_out(worker_id text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<check_out>>
 DECLARE
+  worker_id text COLLATE "C" := @alkstore@._check_name('worker_id', worker_id);
   moment timestamptz := @alkstore@._now();
 BEGIN
-  worker_id := @alkstore@._check_name('worker_id', worker_id);
   -- Clear every row in the 30-second window of the workers view. If the previous minute's row were left, the view would show it.
   -- Earlier check-ins of the same minutes are cleared too, or doctor would take the worker for a silent one.
   UPDATE @alkstore@._activity a SET seen_at = NULL, handlers = NULL, busy = NULL
@@ -9724,17 +9861,18 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- cancel_batch explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 AS $$
+<<purge_history>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   scan record;
   cutoff timestamptz;
   width bigint;
-  at_queue text;
+  at_queue text COLLATE "C";
   passed timestamptz;
-  bound text;
+  bound text COLLATE "C";
   seen record;
   purged bigint;
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF older_than_s IS NULL THEN
     RAISE EXCEPTION 'invalid_option: older_than_s is required' USING ERRCODE = 'AK003', HINT = 'To delete all history, pass 0.';
   END IF;
@@ -9823,13 +9961,17 @@ RETURNS SETOF @alkstore@.settled_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<ack_with_results>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
+  results text[] COLLATE "C" := results;
+  errors text[] COLLATE "C" := errors;
   moment timestamptz := @alkstore@._now();
   kept_until timestamptz;  -- NULL without history
   this_id bigint;
   this_attempt bigint;
   checked json;
-  cut_error text;
+  cut_error text COLLATE "C";
   locked record;
   job record;
   settled @alkstore@.settled_job;
@@ -9837,7 +9979,6 @@ DECLARE
   staged_ids bigint[];
   staged_attempts bigint[];
 BEGIN
-  queue := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass empty arrays.';
@@ -9932,19 +10073,22 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- ack_batch explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<ack_jobs>>
 DECLARE
+  queues text[] COLLATE "C" := queues;
+  results text[] COLLATE "C" := results;
   moment timestamptz := @alkstore@._now();
-  name text;
-  base text;
-  shared text;
+  name text COLLATE "C";
+  base text COLLATE "C";
+  shared text COLLATE "C";
   has_overrides boolean;  -- some tenant of `base` has settings of its own
   expiry timestamptz;
   kept_until timestamptz[];  -- NULL without history
   checked json[];
   candidates bigint[];  -- job_ids, with NULL where a job is listed again
   ended int[];  -- positions
-  freed text[];
-  answers text[];
+  freed text[] COLLATE "C";
+  answers text[] COLLATE "C";
   rest record;
   item record;
 BEGIN
@@ -10891,12 +11035,13 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- These planner settings must match those of claim. claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<claim_next>>
 DECLARE
+  queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
+  worker_id text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('worker_id', worker_id));
   may_block boolean := capacity IS NULL;
   has_tenants boolean;
 BEGIN
-  queue := @alkstore@._check_public_name('queue', queue);
-  worker_id := @alkstore@._pin_shard(@alkstore@._check_name('worker_id', worker_id));
   n := least(coalesce(n, 1), 2147483647);
   capacity := coalesce(@alkstore@._check_option('capacity', capacity, 0), n);
   IF n > capacity THEN  -- as in claim_with_key_prefetch
@@ -10921,11 +11066,11 @@ BEGIN
   END IF;
   IF has_tenants THEN
     RETURN QUERY
-    SELECT * FROM @alkstore@._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance, request);
+    SELECT * FROM @alkstore@._claim_turns(queue, worker_id, n, capacity, idle IS NOT FALSE, may_block, instance COLLATE "C", request);
   ELSE
     RETURN QUERY
     SELECT * FROM @alkstore@._claim(
-      claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+      claim_next.queue, claim_next.worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
     ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
   END IF;
   IF n > capacity THEN
@@ -11302,18 +11447,18 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 AS $$
 DECLARE
-  suffix text;
+  tenant text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_public_name('tenant', tenant));
+  suffix text COLLATE "C";
   scan record;
   width bigint;
   passed bigint;
   edge bigint;  -- the last ID of the window, or NULL in the last window
   last_id bigint;
-  schedules text[];
+  schedules text[] COLLATE "C";
   has_schedule boolean := false;
   jobs record;
   settings record;
 BEGIN
-  tenant := @alkstore@._pin_shard(@alkstore@._check_public_name('tenant', tenant));
   n := coalesce(@alkstore@._check_option('n', n, 1), 1000);
   deleted := 0::bigint;
   done := false;
@@ -11730,7 +11875,7 @@ SET enable_seqscan = off SET jit = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM @alkstore@.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b
-  WHERE get_batch.queue IN (b.queue, '__alkstore_any')
+  WHERE get_batch.queue COLLATE "C" IN (b.queue, '__alkstore_any')
 $$;
 COMMENT ON FUNCTION @alkstore@.get_batch(text, bigint) IS
 'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none.
@@ -11755,7 +11900,8 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE
-  parent bigint := (SELECT c.parent_id FROM @alkstore@.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
+  parent bigint := (
+    SELECT c.parent_id FROM @alkstore@.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue COLLATE "C");
 BEGIN
   IF parent IS NOT NULL THEN
     RETURN QUERY SELECT b.queue, b.job_id, b.state FROM @alkstore@._batch_states b WHERE b.job_id = parent;
@@ -11833,7 +11979,7 @@ BEGIN
          NULL::timestamptz, a.run_at, a.claimed_at, a.ended_at, NULL::text
        FROM @alkstore@._attempt a WHERE a.job_id = get_status.job_id ORDER BY a.attempt DESC LIMIT 1)
       OFFSET 0) c
-    WHERE c.state IS NOT NULL AND c.queue = coalesce(get_status.queue, c.queue)
+    WHERE c.state IS NOT NULL AND c.queue = coalesce(get_status.queue COLLATE "C", c.queue)
     ORDER BY c.rank LIMIT 1) f
   LEFT JOIN (SELECT l.queue, l.state, l.progress, l.result, l.result_error FROM @alkstore@._status l WHERE l.job_id = get_status.job_id OFFSET 0) s
     ON s.queue = f.queue AND (s.state IS NULL) = (f.rank <= 2)
@@ -11876,7 +12022,7 @@ BEGIN
     UNION ALL
     SELECT c.job_id, c.queue, NULL::json, 'the result is missing: its history was deleted or turned off'::text
     FROM @alkstore@._child c WHERE c.parent_id = get_child_results.job_id AND c.outcome = 'lost') s
-  WHERE get_child_results.queue = coalesce(
+  WHERE get_child_results.queue COLLATE "C" = coalesce(
     (SELECT b.queue FROM @alkstore@._batch b WHERE b.job_id = get_child_results.job_id),
     (SELECT e.queue FROM @alkstore@._ended_batch e WHERE e.job_id = get_child_results.job_id))
   ORDER BY -s.job_id DESC;
@@ -12116,13 +12262,15 @@ RETURNS SETOF @alkstore@.idempotency_keys
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<get_idempotency_key>>
 DECLARE
-  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
+  queue text COLLATE "C" := queue;
+  own_suffix text COLLATE "C" := substr(queue, strpos(queue || '/tenant=', '/tenant='));
 BEGIN
   RETURN QUERY
   SELECT split_part(k.queue, '/tenant=', 1), substr(nullif(k.suffix, ''), 9), k.queue, k.key, k.job_id, k.task, k.prune_at
   FROM @alkstore@._idempotency_key k
-  WHERE k.suffix = own_suffix AND k.queue = get_idempotency_key.queue AND k.key = idempotency_key
+  WHERE k.suffix = own_suffix AND k.queue = get_idempotency_key.queue AND k.key = idempotency_key COLLATE "C"
     AND (k.prune_at >= (SELECT @alkstore@._now())) IS TRUE;
 END $$;
 COMMENT ON FUNCTION @alkstore@.get_idempotency_key(text, text) IS
@@ -13166,7 +13314,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS '0.28.0';
+COMMENT ON VIEW @alkstore@._doctor_objects IS '0.29.0';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.
@@ -13932,7 +14080,7 @@ CREATE OR REPLACE FUNCTION @alkstore@.get_job(queue text, job_id bigint) RETURNS
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
-  SELECT * FROM @alkstore@.jobs j WHERE j.job_id = get_job.job_id AND get_job.queue IN (j.queue, '__alkstore_any')
+  SELECT * FROM @alkstore@.jobs j WHERE j.job_id = get_job.job_id AND get_job.queue COLLATE "C" IN (j.queue, '__alkstore_any')
 $$;
 COMMENT ON FUNCTION @alkstore@.get_job(text, bigint) IS
 'Returns the job `job_id` of `queue`, live or dead, with the columns of the `jobs` view. Returns no row if the job was
@@ -13996,7 +14144,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
-  RETURN @alkstore@._end_claims(queue, worker_id, job_id, attempt, NULL, true);
+  RETURN @alkstore@._end_claims(queue COLLATE "C", worker_id, job_id, attempt, NULL, true);
 END $$;
 COMMENT ON FUNCTION @alkstore@.end_claims(text, text, bigint, bigint) IS
 'Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The attempts count toward
@@ -14025,7 +14173,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
-  RETURN @alkstore@._end_claims(queue, worker_id, job_id, attempt, except_ids, false);
+  RETURN @alkstore@._end_claims(queue COLLATE "C", worker_id, job_id, attempt, except_ids, false);
 END $$;
 COMMENT ON FUNCTION @alkstore@.recover_claims(text, text, bigint, bigint, bigint[]) IS
 'Ends the claims of a dead worker as `end_claims` does, but leaves jobs with a `serial_key` to their leases. Use it for
@@ -14074,13 +14222,13 @@ AS $$
 BEGIN
   IF unique_key IS NOT NULL OR serial_key IS NOT NULL THEN
     RETURN @alkstore@._enqueue_keyed(
-      @alkstore@._outbox_queue(outbox), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
+      @alkstore@._outbox_queue(outbox COLLATE "C"), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, NULL, NULL, NULL,
-      CASE WHEN unique_key IS NOT NULL THEN @alkstore@._check_name('unique_key', unique_key) END,
-      CASE WHEN serial_key IS NOT NULL THEN @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s) END);
+      CASE WHEN unique_key IS NOT NULL THEN @alkstore@._check_name('unique_key', unique_key COLLATE "C") END,
+      CASE WHEN serial_key IS NOT NULL THEN @alkstore@._check_serial(serial_key COLLATE "C", delay_s, run_at, expires_s) END);
   END IF;
   RETURN @alkstore@._enqueue(
-    @alkstore@._outbox_queue(outbox), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
+    @alkstore@._outbox_queue(outbox COLLATE "C"), @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
     max_attempts, NULL, NULL, NULL);
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_enqueue(text, anycompatible, bigint, timestamptz, bigint, bigint, bigint, text, text) IS
@@ -14106,7 +14254,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(@alkstore@._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true, NULL, NULL) c
+  FROM @alkstore@._claim(@alkstore@._outbox_queue(outbox COLLATE "C"), worker_id COLLATE "C", n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_claim(text, text, bigint) IS
@@ -14128,12 +14276,12 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  name text := @alkstore@._outbox_queue(outbox);
+  worker_id text COLLATE "C" := @alkstore@._check_name('worker_id', worker_id);
+  name text COLLATE "C" := @alkstore@._outbox_queue(outbox COLLATE "C");
 BEGIN
-  worker_id := @alkstore@._check_name('worker_id', worker_id);
   capacity := coalesce(@alkstore@._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM @alkstore@._claim(name, outbox_claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  SELECT * FROM @alkstore@._claim(name, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
   ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -14154,7 +14302,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   PERFORM set_config('alkstore._prefetch_keys', 'on', true);
-  RETURN QUERY SELECT * FROM @alkstore@.outbox_claim_with_capacity(outbox, worker_id, n, capacity, idle, instance, request);
+  RETURN QUERY SELECT * FROM @alkstore@.outbox_claim_with_capacity(outbox COLLATE "C", worker_id, n, capacity, idle, instance, request);
   PERFORM set_config('alkstore._prefetch_keys', '', true);
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -14171,7 +14319,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
   SELECT * FROM @alkstore@.jobs j
-  WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox
+  WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox COLLATE "C"
 $$;
 COMMENT ON FUNCTION @alkstore@.outbox_get_job(text, bigint) IS
 'Returns the message `job_id` of `outbox`, with the columns of the `jobs` view. Returns no row if the message was
@@ -14185,7 +14333,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 BEGIN
-  RETURN @alkstore@._cancel(@alkstore@._outbox_queue(outbox), job_id);
+  RETURN @alkstore@._cancel(@alkstore@._outbox_queue(outbox COLLATE "C"), job_id);
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_cancel(text, bigint) IS
 'Deletes the pending or processing message `job_id` from `outbox`. Returns true if the message was deleted, and false
@@ -14201,7 +14349,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   SELECT s.expired, s.pruned INTO expired, pruned
-  FROM @alkstore@._sweep_expired(@alkstore@._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
+  FROM @alkstore@._sweep_expired(@alkstore@._outbox_queue(outbox_sweep_expired.outbox COLLATE "C"), outbox_sweep_expired.n) s;
 END $$;
 COMMENT ON FUNCTION @alkstore@.outbox_sweep_expired(text, bigint) IS
 'Sweeps `outbox` in chunks of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
@@ -14215,7 +14363,7 @@ Example:
 -- queue/sweep_expired.sql explains why this is an overload instead of a default argument.
 CREATE OR REPLACE FUNCTION @alkstore@.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT s.expired, s.pruned FROM @alkstore@.outbox_sweep_expired(outbox, NULL) s $$;
+AS $$ SELECT s.expired, s.pruned FROM @alkstore@.outbox_sweep_expired(outbox COLLATE "C", NULL) s $$;
 COMMENT ON FUNCTION @alkstore@.outbox_sweep_expired(text) IS
 'Moves the messages of `outbox` that are past their `expires_at` to the dead-letter queue. Returns the counts `expired`
 and `pruned`, as `sweep_expired` does.
@@ -14245,19 +14393,22 @@ CREATE OR REPLACE PROCEDURE @alkstore@.run_jobs(
 LANGUAGE plpgsql
 AS $$
 DECLARE
-  caller_path pg_catalog.text := pg_catalog.current_setting('search_path');
+  queue pg_catalog.text COLLATE pg_catalog."C" := queue;
+  handler pg_catalog.text COLLATE pg_catalog."C" := handler;
+  worker_id pg_catalog.text COLLATE pg_catalog."C" := worker_id;
+  caller_path pg_catalog.text COLLATE pg_catalog."C" := pg_catalog.current_setting('search_path');
   handler_id pg_catalog.regprocedure :=
     pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.json, pg_catalog.text)');
   jsonb_handler_id pg_catalog.regprocedure :=
     pg_catalog.to_regprocedure(handler OPERATOR(pg_catalog.||) '(pg_catalog.jsonb, pg_catalog.text)');
-  handler_call pg_catalog.text;
+  handler_call pg_catalog.text COLLATE pg_catalog."C";
   stop_at pg_catalog.timestamptz;
   is_stopping boolean;
-  cancellation pg_catalog.text;
+  cancellation pg_catalog.text COLLATE pg_catalog."C";
   -- The current attempt.
   job pg_catalog.record;
   started_at pg_catalog.timestamptz;
-  outcome pg_catalog.text;  -- done, retried or released
+  outcome pg_catalog.text COLLATE pg_catalog."C";  -- done, retried or released
   -- For the next check-in.
   reported_at pg_catalog.timestamptz := pg_catalog.clock_timestamp();
   busy int;
@@ -14320,7 +14471,7 @@ BEGIN
       ready CONSTANT pg_catalog.regclass := '@alkstore@._job_ready'::pg_catalog.regclass;
       due CONSTANT pg_catalog.regclass := '@alkstore@._job_due'::pg_catalog.regclass;
       dead_rows_before bigint;
-      name pg_catalog.text;
+      name pg_catalog.text COLLATE pg_catalog."C";
     BEGIN
       EXIT claim WHEN is_stopping;
       claim_started_at := clock_timestamp();
@@ -14439,9 +14590,9 @@ BEGIN
     <<run>>
     DECLARE
       is_acking boolean := false;
-      detail pg_catalog.text;
-      hint pg_catalog.text;
-      location pg_catalog.text;
+      detail pg_catalog.text COLLATE pg_catalog."C";
+      hint pg_catalog.text COLLATE pg_catalog."C";
+      location pg_catalog.text COLLATE pg_catalog."C";
     BEGIN
       -- The heartbeat locks the job, so no other worker can claim it however long the handler takes. The long lease is
       -- never committed: the ack or retry ends it, and a crash rolls it back. False means that the claim is lost.
@@ -14490,10 +14641,10 @@ BEGIN
     <<count_attempt>>
     DECLARE
       -- An unsupported Unicode escape anywhere in the payload makes -> fail, so escapes are disabled for the lookup.
-      enabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), 'u');
-      disabled CONSTANT pg_catalog.text := pg_catalog.concat(pg_catalog.chr(92), enabled);
+      enabled CONSTANT pg_catalog.text COLLATE pg_catalog."C" := pg_catalog.concat(pg_catalog.chr(92), 'u');
+      disabled CONSTANT pg_catalog.text COLLATE pg_catalog."C" := pg_catalog.concat(pg_catalog.chr(92), enabled);
       task pg_catalog.json;
-      task_name pg_catalog.text;
+      task_name pg_catalog.text COLLATE pg_catalog."C";
     BEGIN
       BEGIN  -- the same as _task_name (ops/job_details.sql), which only viewers may call
         task := replace(replace(job.payload::text, repeat(chr(92), 2), enabled || '005c'), enabled, disabled)::json -> 'task';
@@ -14789,7 +14940,7 @@ END $$;
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_application(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_application.role); SELECT @alkstore@._grant(grant_application.role, 'application') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'application') $$;
 -- Generated by make generate: grant_application
 COMMENT ON FUNCTION @alkstore@.grant_application(text) IS
 'Allows `role` to enqueue jobs, and to follow or cancel any job by its ID. It grants `version`, `enqueue`,
@@ -14802,7 +14953,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_producer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_producer.role); SELECT @alkstore@._grant(grant_producer.role, 'producer') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'producer') $$;
 -- Generated by make generate: grant_producer
 COMMENT ON FUNCTION @alkstore@.grant_producer(text) IS
 'Allows `role` to enqueue jobs and to publish events and messages. It grants `version`, `enqueue`, `enqueue_batch`,
@@ -14816,7 +14967,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_worker(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_worker.role); SELECT @alkstore@._grant(grant_worker.role, 'worker') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'worker') $$;
 -- Generated by make generate: grant_worker
 COMMENT ON FUNCTION @alkstore@.grant_worker(text) IS
 'Allows `role` to process jobs, use locks and consume streams. It grants `version`, `claim`, `claim_job`, `run_jobs`,
@@ -14835,7 +14986,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_scheduler(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_scheduler.role); SELECT @alkstore@._grant(grant_scheduler.role, 'scheduler') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'scheduler') $$;
 -- Generated by make generate: grant_scheduler
 COMMENT ON FUNCTION @alkstore@.grant_scheduler(text) IS
 'Allows `role` to manage schedules and run a scheduler. It grants `version`, `schedule`, `set_schedule`,
@@ -14849,7 +15000,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_viewer(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_viewer.role); SELECT @alkstore@._grant(grant_viewer.role, 'viewer') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'viewer') $$;
 -- Generated by make generate: grant_viewer
 COMMENT ON FUNCTION @alkstore@.grant_viewer(text) IS
 'Gives `role` read-only access, including to job payloads. It grants `version`, `get_idempotency_key`, `get_batch`,
@@ -14862,7 +15013,7 @@ Example:
 
 CREATE OR REPLACE FUNCTION @alkstore@.grant_operator(role text) RETURNS void
 LANGUAGE sql VOLATILE SET search_path = pg_catalog, pg_temp
-AS $$ SELECT @alkstore@._revoke_defaults(grant_operator.role); SELECT @alkstore@._grant(grant_operator.role, 'operator') $$;
+AS $$ SELECT @alkstore@._revoke_defaults(role COLLATE "C"); SELECT @alkstore@._grant(role COLLATE "C", 'operator') $$;
 -- Generated by make generate: grant_operator
 COMMENT ON FUNCTION @alkstore@.grant_operator(text) IS
 'Allows `role` to administer jobs and queues. It grants `version`, `notify_default`, `set_notify_default`, `cancel`,
@@ -14878,7 +15029,7 @@ CREATE OR REPLACE FUNCTION @alkstore@.revoke_all(role text) RETURNS void
 LANGUAGE plpgsql VOLATILE SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
-  grantee regrole := format('%I', role)::regrole;
+  grantee regrole := format('%I', role COLLATE "C")::regrole;
   schema_id regnamespace;
   owner regrole;
 BEGIN
@@ -15286,6 +15437,8 @@ $alkstore_body$];
   part text;
   caller_path text := pg_catalog.current_setting('search_path');
   caller_messages text := pg_catalog.current_setting('client_min_messages');
+  caller_errors text := pg_catalog.current_setting('plpgsql.extra_errors');
+  caller_warnings text := pg_catalog.current_setting('plpgsql.extra_warnings');
   caller_role text := pg_catalog.current_setting('role');
   target text;
   mark text;
@@ -15311,8 +15464,11 @@ BEGIN
     END;
     EXIT WHEN current_setting('alkstore.installed')::boolean;
     SET LOCAL client_min_messages = warning;
+    SET LOCAL plpgsql.extra_errors = 'none';  -- the functions declare their text arguments again on purpose
+    SET LOCAL plpgsql.extra_warnings = 'none';
   END LOOP;
   PERFORM set_config('client_min_messages', caller_messages, true);
+  PERFORM set_config('plpgsql.extra_errors', caller_errors, true), set_config('plpgsql.extra_warnings', caller_warnings, true);
   PERFORM set_config('role', caller_role, true) WHERE caller_role <> current_setting('role');
   PERFORM set_config('search_path', caller_path, true);
 END

@@ -1,4 +1,4 @@
--- alkstore 0.28.0 for SQLite (3.38 or later), in one file.
+-- alkstore 0.29.0 for SQLite (3.38 or later), in one file.
 -- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
 --
 -- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
@@ -93,7 +93,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.28.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.29.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 
@@ -272,6 +272,7 @@ DROP VIEW IF EXISTS main.__alkstore_doctor_failing;
 DROP VIEW IF EXISTS main.__alkstore_doctor_history;
 DROP VIEW IF EXISTS main.__alkstore_doctor_job_groups;
 DROP VIEW IF EXISTS main.__alkstore_doctor_live_jobs;
+DROP VIEW IF EXISTS main.__alkstore_doctor_orphans;
 DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;
 DROP VIEW IF EXISTS main.__alkstore_end_batch;
 DROP VIEW IF EXISTS main.__alkstore_end_child;
@@ -7466,52 +7467,53 @@ FROM json_each(
   "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
   "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined",
   "__alkstore_doctor_failing", "__alkstore_doctor_history", "__alkstore_doctor_job_groups",
-  "__alkstore_doctor_live_jobs", "__alkstore_doctor_schedules", "__alkstore_end_batch", "__alkstore_end_child",
-  "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
-  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
-  "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule",
-  "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event",
-  "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues",
-  "__alkstore_history_records", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death",
-  "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death",
-  "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch",
-  "__alkstore_merge_histograms", "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing",
-  "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
-  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
-  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
-  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
-  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
-  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
-  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
-  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
-  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
-  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
-  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
-  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
-  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_trim_stream", "__alkstore_turn_state",
-  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
-  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
-  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
-  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
-  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
-  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
-  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
-  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
-  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
-  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
-  "alkstore_heartbeat", "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
-  "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
-  "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
-  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
-  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
-  "alkstore_recover_claims", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
-  "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
-  "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
-  "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history",
-  "alkstore_set_limit", "alkstore_set_payload", "alkstore_set_payload_limit", "alkstore_set_progress",
-  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
-  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
-  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans", "__alkstore_doctor_schedules", "__alkstore_end_batch",
+  "__alkstore_end_child", "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after",
+  "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings",
+  "__alkstore_erase_window", "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest",
+  "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child",
+  "__alkstore_forget_event", "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held",
+  "__alkstore_held_queues", "__alkstore_history_records", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
+  "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
+  "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key",
+  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms", "__alkstore_merge_task_period",
+  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
+  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
+  "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
+  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
+  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
+  "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
+  "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
+  "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
+  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop",
+  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
+  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
+  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims",
+  "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events",
+  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
+  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_idempotency_keys",
+  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
+  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
+  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
+  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
+  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
+  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
+  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
+  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
+  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
+  "alkstore_set_payload", "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result",
+  "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits",
+  "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
+  "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
   "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
   "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
@@ -8107,6 +8109,22 @@ FROM (
         OR id_span > 20 * jobs AND r.done > 5 * r.failed AND q.done > 5 * q.failed) IS NOT 1))
 WHERE place <= 5 GROUP BY base;
 
+-- The finding about serial keys whose jobs are missing, as after a restore without the rows of the job table, for ../doctor.sql.
+-- Such a key blocks its later jobs. Checking for that in the enqueue would slow down every serial job.
+--
+-- The remedy deletes the rows, and then unblocks the first job of each key that has only blocked jobs.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_orphans AS
+SELECT
+  'critical', 'orphaned keys',
+  iif(queue GLOB '__alkstore_outbox_*', queue, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1)), NULL,
+  'missing jobs hold ' || count(DISTINCT serial_key) || ' of its serial keys, so later jobs with those keys cannot start',
+  'BEGIN IMMEDIATE; DELETE FROM __alkstore_key WHERE queue IS NOT NULL AND id NOT IN (SELECT id FROM __alkstore_job_2); '
+    || 'UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, 0) WHERE id IN (SELECT min(id) FROM __alkstore_key k '
+    || 'JOIN __alkstore_job_2 USING (id) WHERE serial_key IS NOT NULL GROUP BY k.queue, serial_key HAVING min(ready) = 2); COMMIT;'
+FROM __alkstore_key k
+WHERE serial_key IS NOT NULL AND queue IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = k.id)
+GROUP BY 3;
+
 -- alkstore_doctor: Lists the problems found in this installation, with root causes first and then by severity. It has no
 -- rows if there are no problems.
 --
@@ -8160,6 +8178,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL SELECT * FROM __alkstore_doctor_failing
   UNION ALL SELECT * FROM __alkstore_doctor_history
   UNION ALL SELECT * FROM __alkstore_doctor_batches
+  UNION ALL SELECT * FROM __alkstore_doctor_orphans
   UNION ALL SELECT * FROM __alkstore_doctor_schedules
   UNION ALL SELECT * FROM __alkstore_doctor_clients
 ),
@@ -8595,7 +8614,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 -- Example:
 --   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.28.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.29.0';
 
 -- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
 -- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the

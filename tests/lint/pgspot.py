@@ -17,7 +17,7 @@ from pathlib import Path
 
 from alkstore.engines.installers import compose
 from alkstore.ops.artifacts import compose_extension
-from tests.lint.postgres import without_meta_commands
+from tests.lint.postgres import without_meta_commands, without_variable_collations
 
 PINNED = "SET search_path = pg_catalog, pg_temp"
 # Operators call the clock directly through the views, so it is checked without the added setting.
@@ -63,7 +63,7 @@ def with_callers_path(text: str) -> str:
 def pgspot(text: str) -> list[str]:
     """Return pgspot's findings for one script."""
     with tempfile.NamedTemporaryFile("w", suffix=".sql", encoding="utf-8") as file:
-        file.write(text)
+        file.write(without_variable_collations(text))
         file.flush()
         command = [sys.executable, "-m", "pgspot"]
         for routine in (CALLED_BY_USERS, *PROCEDURES):

@@ -11,15 +11,16 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- claim explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<claim_job>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
+  worker_id text COLLATE "C" := alkstore._check_name('worker_id', worker_id);
   moment timestamptz := alkstore._now();
   picked bigint[];
   seen_attempts bigint;
   admitted alkstore._admission;
   keep_s bigint;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_public_name('queue', queue));
-  worker_id := alkstore._check_name('worker_id', worker_id);
   IF alkstore._is_paused(queue) THEN
     RETURN;
   END IF;

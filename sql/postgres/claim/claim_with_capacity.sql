@@ -14,12 +14,13 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- These planner settings must match those of claim. claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+DECLARE
+  queue text COLLATE "C" := alkstore._check_public_name('queue', queue);
+  worker_id text COLLATE "C" := alkstore._check_name('worker_id', worker_id);
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
-  worker_id := alkstore._check_name('worker_id', worker_id);
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim(claim_with_capacity.queue, claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
   ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS

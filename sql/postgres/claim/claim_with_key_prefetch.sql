@@ -14,7 +14,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   PERFORM set_config('alkstore._prefetch_keys', 'on', true);
-  RETURN QUERY SELECT * FROM alkstore.claim_with_capacity(queue, worker_id, n, capacity, idle, instance, request);
+  RETURN QUERY SELECT * FROM alkstore.claim_with_capacity(queue COLLATE "C", worker_id, n, capacity, idle, instance, request);
   PERFORM set_config('alkstore._prefetch_keys', '', true);
 END $$;
 COMMENT ON FUNCTION alkstore.claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS

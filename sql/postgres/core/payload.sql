@@ -57,7 +57,7 @@ AS $$
 DECLARE
   json_text text := format('%s', payload);
   bytes int;
-  detail text;
+  detail text COLLATE "C";
 BEGIN
   IF payload IS NULL OR octet_length(json_text) > 67108864 THEN
     IF payload IS NULL THEN

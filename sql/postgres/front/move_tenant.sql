@@ -196,7 +196,7 @@ EXCEPTION
       HINT = 'Repeat the call when that transaction has ended, in a transaction of its own.';
   WHEN OTHERS THEN
     GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-    PERFORM alkstore_front.raise_again(SQLSTATE, SQLERRM, hint);
+    PERFORM alkstore_front.raise_again(SQLSTATE, SQLERRM COLLATE "C", hint);
     RAISE;
 END $$;
 
@@ -212,9 +212,9 @@ CREATE OR REPLACE FUNCTION alkstore_front.move_tenant(queue text, shard bigint) 
 SET search_path = pg_catalog, pg_temp SET lock_timeout = '2s'
 AS $$
 DECLARE
+  queue text COLLATE "default" := alkstore._check_public_name('queue', queue);
   hint text;
 BEGIN
-  queue := alkstore._check_public_name('queue', queue);
   IF strpos(alkstore_front.spread_route(queue), '/tenant=') <= 1 THEN
     RAISE EXCEPTION 'invalid_name: queue must be the queue of one tenant, such as emails/tenant=acme'
       USING ERRCODE = 'AK001', HINT = format('The value is %L.', queue);
@@ -230,7 +230,7 @@ BEGIN
   RETURN (alkstore_front.plan_move(queue, shard::integer)).source IS DISTINCT FROM shard;
 EXCEPTION WHEN OTHERS THEN
   GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-  PERFORM alkstore_front.raise_again(SQLSTATE, SQLERRM, hint);
+  PERFORM alkstore_front.raise_again(SQLSTATE, SQLERRM COLLATE "C", hint);
   RAISE;
 END $$;
 COMMENT ON FUNCTION alkstore_front.move_tenant IS

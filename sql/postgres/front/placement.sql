@@ -151,7 +151,7 @@ CREATE OR REPLACE FUNCTION alkstore_front.checked_shard(name text) RETURNS bigin
 AS $$ BEGIN RETURN alkstore_front.in_range(name, alkstore_front.shard(name)); END $$;
 
 CREATE OR REPLACE FUNCTION alkstore_front.queue_shard(queue text) RETURNS integer LANGUAGE plpgsql
-AS $$ BEGIN RETURN alkstore_front.in_range(queue, alkstore_front.placed_shard(queue, true)); END $$;
+AS $$ BEGIN RETURN alkstore_front.in_range(queue, alkstore_front.placed_shard(queue COLLATE "default", true)); END $$;
 
 -- Any queue is NULL for get_status, and __alkstore_any for get_job, get_history and get_batch.
 CREATE OR REPLACE FUNCTION alkstore_front.job_shard(queue text, job_id bigint) RETURNS integer LANGUAGE plpgsql

@@ -112,7 +112,7 @@ FROM (VALUES
   ('{set_limit}', 'has_copied_limits(queue)', :'change'),
   ('{purge_history}', 'has_spread_history(queue)', 'SELECT * FROM alkstore_front.purge_in_order($1, $2, $3) INTO deleted, done'),
   -- A worker lists the tenants of all its queues in one statement, so a queue that is not spread must not fail it either.
-  ('{active_tenants}', 'has_several_shards()', $$DECLARE names text[]; BEGIN
+  ('{active_tenants}', 'has_several_shards()', $$DECLARE names text[] COLLATE "C"; BEGIN
     $$ || format(:'visit', 's', $$CONTINUE WHEN NOT alkstore_front.is_spread(queue) AND shard <> alkstore_front.queue_shard(queue);
           names := names || ARRAY(SELECT * FROM %s)$$) || $$;
     RETURN QUERY SELECT DISTINCT t COLLATE "C" FROM unnest(names) t ORDER BY 1 LIMIT n;

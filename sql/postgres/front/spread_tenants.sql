@@ -334,15 +334,18 @@ EXCEPTION
     RAISE;
 END $$;
 
-CREATE OR REPLACE FUNCTION alkstore_front.spread_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, false);
+CREATE OR REPLACE FUNCTION alkstore_front.spread_tenants(queue text) RETURNS boolean
+RETURN alkstore_front.place_tenants(queue COLLATE "default", true, false);
 COMMENT ON FUNCTION alkstore_front.spread_tenants IS
 'Lets new tenants of `queue` use every shard, and copies its settings there. Tenants with data stay. Returns false if that was done already.';
 
-CREATE OR REPLACE FUNCTION alkstore_front.spread_notices(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, true, true);
+CREATE OR REPLACE FUNCTION alkstore_front.spread_notices(queue text) RETURNS boolean
+RETURN alkstore_front.place_tenants(queue COLLATE "default", true, true);
 COMMENT ON FUNCTION alkstore_front.spread_notices IS
 'Like spread_tenants, and also lets `queue` receive notices of dead jobs on every shard. Returns false if it already does.';
 
-CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean RETURN alkstore_front.place_tenants(queue, false, false);
+CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean
+RETURN alkstore_front.place_tenants(queue COLLATE "default", false, false);
 COMMENT ON FUNCTION alkstore_front.gather_tenants IS 'Undoes spread_tenants and spread_notices. Returns false if `queue` was not spread.';
 
 -- The queues that a router before 0.21.0 has spread.

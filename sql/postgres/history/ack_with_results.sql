@@ -12,13 +12,17 @@ RETURNS SETOF alkstore.settled_job
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<ack_with_results>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  results text[] COLLATE "C" := results;
+  errors text[] COLLATE "C" := errors;
   moment timestamptz := alkstore._now();
   kept_until timestamptz;  -- NULL without history
   this_id bigint;
   this_attempt bigint;
   checked json;
-  cut_error text;
+  cut_error text COLLATE "C";
   locked record;
   job record;
   settled alkstore.settled_job;
@@ -26,7 +30,6 @@ DECLARE
   staged_ids bigint[];
   staged_attempts bigint[];
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To ack no jobs, pass empty arrays.';

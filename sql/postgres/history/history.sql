@@ -87,7 +87,7 @@ SET enable_seqscan = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.job_history h WHERE h.job_id = get_history.job_id OFFSET 0) h
-  WHERE get_history.queue IN (h.queue, '__alkstore_any') ORDER BY h.attempt
+  WHERE get_history.queue COLLATE "C" IN (h.queue, '__alkstore_any') ORDER BY h.attempt
 $$;
 COMMENT ON FUNCTION alkstore.get_history(text, bigint) IS
 'Returns the recorded attempts of the job `job_id` of `queue`, in order, with the columns of `job_history`.

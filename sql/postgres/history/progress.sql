@@ -49,7 +49,7 @@ BEGIN
     RETURN alkstore._check_payload(value);
   EXCEPTION WHEN SQLSTATE 'AK002' THEN
     GET STACKED DIAGNOSTICS hint = PG_EXCEPTION_HINT;
-    RAISE EXCEPTION USING MESSAGE = replace(SQLERRM, 'the payload', 'the ' || name), ERRCODE = 'AK002', HINT = hint;
+    RAISE EXCEPTION USING MESSAGE = replace(SQLERRM COLLATE "C", 'the payload', 'the ' || name), ERRCODE = 'AK002', HINT = hint;
   END;
 END $$;
 
@@ -90,9 +90,9 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked json;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_value('progress', progress, 8192);
   IF NOT alkstore._open_status(queue, job_id, attempt) THEN
     RETURN false;
@@ -120,12 +120,13 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_result>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked json;
-  cut_error text := alkstore._cut(error);
+  cut_error text COLLATE "C" := alkstore._cut(error COLLATE "C");
   acked record;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_value('result', result, 1048576);
   IF alkstore._history_s(queue) IS NULL THEN
     -- A child can still report that it has no result, so that its parent does not overlook it.

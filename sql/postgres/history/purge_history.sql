@@ -71,17 +71,18 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- cancel_batch explains these settings.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 AS $$
+<<purge_history>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   scan record;
   cutoff timestamptz;
   width bigint;
-  at_queue text;
+  at_queue text COLLATE "C";
   passed timestamptz;
-  bound text;
+  bound text COLLATE "C";
   seen record;
   purged bigint;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF older_than_s IS NULL THEN
     RAISE EXCEPTION 'invalid_option: older_than_s is required' USING ERRCODE = 'AK003', HINT = 'To delete all history, pass 0.';
   END IF;

@@ -21,8 +21,10 @@ CREATE OR REPLACE FUNCTION alkstore.set_history(queue text, keep_s bigint DEFAUL
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_history>>
+DECLARE
+  queue text COLLATE "C" := alkstore._check_name('queue', queue);
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   keep_s := alkstore._check_option('keep_s', keep_s, 1);
   IF keep_s IS NOT DISTINCT FROM (SELECT s.history_s FROM alkstore._queue_setting s WHERE s.queue = set_history.queue) THEN
     RETURN false;
@@ -50,8 +52,11 @@ CREATE OR REPLACE FUNCTION alkstore.set_dead_notice(queue text, notice_queue tex
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_dead_notice>>
+DECLARE
+  queue text COLLATE "C" := alkstore._check_name('queue', queue);
+  notice_queue text COLLATE "C" := notice_queue;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   IF notice_queue IS NOT NULL THEN
     notice_queue := alkstore._check_public_name('notice_queue', notice_queue);
   END IF;

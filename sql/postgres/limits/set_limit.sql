@@ -118,10 +118,11 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_limit>>
 DECLARE
+  queue text COLLATE "C" := alkstore._check_name('queue', queue);
   old alkstore._queue_limit%ROWTYPE;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   IF starts_with(queue, '__alkstore_shared_') THEN
     queue := alkstore._refuse_name('queue', queue);
   END IF;

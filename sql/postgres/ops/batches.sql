@@ -49,7 +49,7 @@ SET enable_seqscan = off SET jit = off
 AS $$
   -- OFFSET keeps the planner from choosing an index that starts with the queue.
   SELECT * FROM (SELECT * FROM alkstore.batches b WHERE b.job_id = get_batch.job_id OFFSET 0) b
-  WHERE get_batch.queue IN (b.queue, '__alkstore_any')
+  WHERE get_batch.queue COLLATE "C" IN (b.queue, '__alkstore_any')
 $$;
 COMMENT ON FUNCTION alkstore.get_batch(text, bigint) IS
 'Returns the row of `batches` for the parent `job_id` of `queue`, or no row if there is none.
@@ -74,7 +74,8 @@ LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 DECLARE
-  parent bigint := (SELECT c.parent_id FROM alkstore.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue);
+  parent bigint := (
+    SELECT c.parent_id FROM alkstore.child_jobs c WHERE c.job_id = get_parent.job_id AND c.queue = get_parent.queue COLLATE "C");
 BEGIN
   IF parent IS NOT NULL THEN
     RETURN QUERY SELECT b.queue, b.job_id, b.state FROM alkstore._batch_states b WHERE b.job_id = parent;

@@ -169,15 +169,15 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 DECLARE
-  base text := alkstore._reported_queue(alkstore._check_name('queue', queue));
+  base text COLLATE "C" := alkstore._reported_queue(alkstore._check_name('queue', queue COLLATE "C"));
   -- format() converts the argument, because a cast could be a function that the caller defined.
   reports alkstore._task_activity[] := ARRAY(
     SELECT r FROM alkstore._check_tasks(format('%s', tasks)) r ORDER BY r.task);
   moment timestamptz;
   part alkstore._task_activity;
   parts alkstore._task_activity[];
-  name text;
-  names text[];  -- the queue's task names, which are read only if a report has a new one
+  name text COLLATE "C";
+  names text[] COLLATE "C";  -- the queue's task names, which are read only if a report has a new one
 BEGIN
   -- Without this lock, concurrent calls could each take the last free place for a name.
   PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._task_activity ' || base, 0));

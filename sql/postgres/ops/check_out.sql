@@ -7,10 +7,11 @@ CREATE OR REPLACE FUNCTION alkstore.check_out(worker_id text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<check_out>>
 DECLARE
+  worker_id text COLLATE "C" := alkstore._check_name('worker_id', worker_id);
   moment timestamptz := alkstore._now();
 BEGIN
-  worker_id := alkstore._check_name('worker_id', worker_id);
   -- Clear every row in the 30-second window of the workers view. If the previous minute's row were left, the view would show it.
   -- Earlier check-ins of the same minutes are cleared too, or doctor would take the worker for a silent one.
   UPDATE alkstore._activity a SET seen_at = NULL, handlers = NULL, busy = NULL

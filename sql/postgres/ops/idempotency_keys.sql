@@ -30,13 +30,15 @@ RETURNS SETOF alkstore.idempotency_keys
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<get_idempotency_key>>
 DECLARE
-  own_suffix text := substr(queue, strpos(queue || '/tenant=', '/tenant='));
+  queue text COLLATE "C" := queue;
+  own_suffix text COLLATE "C" := substr(queue, strpos(queue || '/tenant=', '/tenant='));
 BEGIN
   RETURN QUERY
   SELECT split_part(k.queue, '/tenant=', 1), substr(nullif(k.suffix, ''), 9), k.queue, k.key, k.job_id, k.task, k.prune_at
   FROM alkstore._idempotency_key k
-  WHERE k.suffix = own_suffix AND k.queue = get_idempotency_key.queue AND k.key = idempotency_key
+  WHERE k.suffix = own_suffix AND k.queue = get_idempotency_key.queue AND k.key = idempotency_key COLLATE "C"
     AND (k.prune_at >= (SELECT alkstore._now())) IS TRUE;
 END $$;
 COMMENT ON FUNCTION alkstore.get_idempotency_key(text, text) IS

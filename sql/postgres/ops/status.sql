@@ -60,7 +60,7 @@ BEGIN
          NULL::timestamptz, a.run_at, a.claimed_at, a.ended_at, NULL::text
        FROM alkstore._attempt a WHERE a.job_id = get_status.job_id ORDER BY a.attempt DESC LIMIT 1)
       OFFSET 0) c
-    WHERE c.state IS NOT NULL AND c.queue = coalesce(get_status.queue, c.queue)
+    WHERE c.state IS NOT NULL AND c.queue = coalesce(get_status.queue COLLATE "C", c.queue)
     ORDER BY c.rank LIMIT 1) f
   LEFT JOIN (SELECT l.queue, l.state, l.progress, l.result, l.result_error FROM alkstore._status l WHERE l.job_id = get_status.job_id OFFSET 0) s
     ON s.queue = f.queue AND (s.state IS NULL) = (f.rank <= 2)
@@ -103,7 +103,7 @@ BEGIN
     UNION ALL
     SELECT c.job_id, c.queue, NULL::json, 'the result is missing: its history was deleted or turned off'::text
     FROM alkstore._child c WHERE c.parent_id = get_child_results.job_id AND c.outcome = 'lost') s
-  WHERE get_child_results.queue = coalesce(
+  WHERE get_child_results.queue COLLATE "C" = coalesce(
     (SELECT b.queue FROM alkstore._batch b WHERE b.job_id = get_child_results.job_id),
     (SELECT e.queue FROM alkstore._ended_batch e WHERE e.job_id = get_child_results.job_id))
   ORDER BY -s.job_id DESC;

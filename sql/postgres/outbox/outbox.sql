@@ -31,13 +31,13 @@ AS $$
 BEGIN
   IF unique_key IS NOT NULL OR serial_key IS NOT NULL THEN
     RETURN alkstore._enqueue_keyed(
-      alkstore._outbox_queue(outbox), alkstore._check_payload(payload), delay_s, run_at, priority, expires_s,
+      alkstore._outbox_queue(outbox COLLATE "C"), alkstore._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, NULL, NULL, NULL,
-      CASE WHEN unique_key IS NOT NULL THEN alkstore._check_name('unique_key', unique_key) END,
-      CASE WHEN serial_key IS NOT NULL THEN alkstore._check_serial(serial_key, delay_s, run_at, expires_s) END);
+      CASE WHEN unique_key IS NOT NULL THEN alkstore._check_name('unique_key', unique_key COLLATE "C") END,
+      CASE WHEN serial_key IS NOT NULL THEN alkstore._check_serial(serial_key COLLATE "C", delay_s, run_at, expires_s) END);
   END IF;
   RETURN alkstore._enqueue(
-    alkstore._outbox_queue(outbox), alkstore._check_payload(payload), delay_s, run_at, priority, expires_s,
+    alkstore._outbox_queue(outbox COLLATE "C"), alkstore._check_payload(payload), delay_s, run_at, priority, expires_s,
     max_attempts, NULL, NULL, NULL);
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_enqueue(text, anycompatible, bigint, timestamptz, bigint, bigint, bigint, text, text) IS
@@ -63,7 +63,7 @@ BEGIN
   SELECT
     c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
     c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM alkstore._claim(alkstore._outbox_queue(outbox_claim.outbox), outbox_claim.worker_id, outbox_claim.n, NULL, true, NULL, NULL) c
+  FROM alkstore._claim(alkstore._outbox_queue(outbox COLLATE "C"), worker_id COLLATE "C", n, NULL, true, NULL, NULL) c
   ORDER BY c.priority DESC, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim(text, text, bigint) IS
@@ -85,12 +85,12 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  name text := alkstore._outbox_queue(outbox);
+  worker_id text COLLATE "C" := alkstore._check_name('worker_id', worker_id);
+  name text COLLATE "C" := alkstore._outbox_queue(outbox COLLATE "C");
 BEGIN
-  worker_id := alkstore._check_name('worker_id', worker_id);
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim(name, outbox_claim_with_capacity.worker_id, n, capacity, idle IS NOT FALSE, instance, request) c
+  SELECT * FROM alkstore._claim(name, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
   ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -111,7 +111,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   PERFORM set_config('alkstore._prefetch_keys', 'on', true);
-  RETURN QUERY SELECT * FROM alkstore.outbox_claim_with_capacity(outbox, worker_id, n, capacity, idle, instance, request);
+  RETURN QUERY SELECT * FROM alkstore.outbox_claim_with_capacity(outbox COLLATE "C", worker_id, n, capacity, idle, instance, request);
   PERFORM set_config('alkstore._prefetch_keys', '', true);
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_claim_with_key_prefetch(text, text, bigint, bigint, boolean, text, bigint) IS
@@ -128,7 +128,7 @@ LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
   SELECT * FROM alkstore.jobs j
-  WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox
+  WHERE j.job_id = outbox_get_job.job_id AND j.queue = '__alkstore_outbox_' || outbox_get_job.outbox COLLATE "C"
 $$;
 COMMENT ON FUNCTION alkstore.outbox_get_job(text, bigint) IS
 'Returns the message `job_id` of `outbox`, with the columns of the `jobs` view. Returns no row if the message was
@@ -142,7 +142,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 BEGIN
-  RETURN alkstore._cancel(alkstore._outbox_queue(outbox), job_id);
+  RETURN alkstore._cancel(alkstore._outbox_queue(outbox COLLATE "C"), job_id);
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_cancel(text, bigint) IS
 'Deletes the pending or processing message `job_id` from `outbox`. Returns true if the message was deleted, and false
@@ -158,7 +158,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 BEGIN
   SELECT s.expired, s.pruned INTO expired, pruned
-  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox), outbox_sweep_expired.n) s;
+  FROM alkstore._sweep_expired(alkstore._outbox_queue(outbox_sweep_expired.outbox COLLATE "C"), outbox_sweep_expired.n) s;
 END $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text, bigint) IS
 'Sweeps `outbox` in chunks of at most `n` messages. NULL means no limit. Returns the counts `expired` and `pruned`;
@@ -172,7 +172,7 @@ Example:
 -- queue/sweep_expired.sql explains why this is an overload instead of a default argument.
 CREATE OR REPLACE FUNCTION alkstore.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox, NULL) s $$;
+AS $$ SELECT s.expired, s.pruned FROM alkstore.outbox_sweep_expired(outbox COLLATE "C", NULL) s $$;
 COMMENT ON FUNCTION alkstore.outbox_sweep_expired(text) IS
 'Moves the messages of `outbox` that are past their `expires_at` to the dead-letter queue. Returns the counts `expired`
 and `pruned`, as `sweep_expired` does.

@@ -12,13 +12,14 @@ RETURNS bigint
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
+  unique_key text COLLATE "C" := alkstore._check_name('unique_key', unique_key);
   key_bytes bytea := convert_to(unique_key, 'UTF8');
+  serial_key text COLLATE "C" := alkstore._check_name('serial_key', coalesce(
+    serial_key COLLATE "C",
+    'debounce=' || CASE WHEN octet_length(key_bytes) > 246 THEN encode(sha256(key_bytes), 'hex') ELSE unique_key END));
   job_id bigint;
 BEGIN
   -- Every option is validated first, so that an error does not depend on whether a job is waiting.
-  unique_key := alkstore._check_name('unique_key', unique_key);
-  serial_key := alkstore._check_name('serial_key', coalesce(
-    serial_key, 'debounce=' || CASE WHEN octet_length(key_bytes) > 246 THEN encode(sha256(key_bytes), 'hex') ELSE unique_key END));
   max_delay_s := alkstore._check_option('max_delay_s', max_delay_s, 0);
   PERFORM alkstore._check_options(
     alkstore._now(), delay_s, NULL, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
@@ -35,12 +36,12 @@ BEGIN
 
   -- After replace_job has found no job, another producer can add one. Stopping at the duplicate would lose this payload.
   FOR round IN 1..100 LOOP
-    IF alkstore.replace_job(queue, unique_key, payload, delay_s, max_delay_s) THEN
+    IF alkstore.replace_job(queue COLLATE "C", unique_key, payload, delay_s, max_delay_s) THEN
       RETURN NULL;
     END IF;
     job_id := alkstore._enqueue_keyed(
-      queue, alkstore._check_payload(payload), least(delay_s, max_delay_s), NULL, priority, expires_s, max_attempts, visibility_timeout_s,
-      backoff_base_s, dead_letter_retention_s, unique_key, serial_key);
+      queue COLLATE "C", alkstore._check_payload(payload), least(delay_s, max_delay_s), NULL, priority, expires_s, max_attempts,
+      visibility_timeout_s, backoff_base_s, dead_letter_retention_s, unique_key, serial_key);
     IF job_id IS NOT NULL THEN
       RETURN job_id;
     END IF;

@@ -7,17 +7,18 @@ CREATE OR REPLACE FUNCTION alkstore.fail(queue text, job_id bigint, attempt bigi
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<fail>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   moment timestamptz := alkstore._now();
   ids bigint[];
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   ids := ARRAY(
     SELECT j.id FROM alkstore._job j
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
   moment := alkstore._now();  -- the lock may have involved a wait, and the retention period starts after it
-  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error), 'failed'), moment, NULL, true);
+  RETURN 1 = alkstore._bury(ids, coalesce(alkstore._cut(fail.error COLLATE "C"), 'failed'), moment, NULL, true);
 END $$;
 COMMENT ON FUNCTION alkstore.fail(text, bigint, bigint, text) IS
 'Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.

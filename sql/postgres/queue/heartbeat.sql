@@ -7,11 +7,12 @@ CREATE OR REPLACE FUNCTION alkstore.heartbeat(queue text, job_id bigint, attempt
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<heartbeat>>
 DECLARE
+  queue text COLLATE "C" := alkstore._check_name('queue', queue);
   moment timestamptz := alkstore._now();
   waited_s float8;
 BEGIN
-  queue := alkstore._check_name('queue', queue);
   IF extend_s IS NOT NULL THEN
     extend_s := alkstore._check_option('extend_s', extend_s, 1);
   END IF;

@@ -55,8 +55,8 @@ SET enable_seqscan = off
 AS $$
 BEGIN
   RETURN coalesce(
-    (SELECT j.notice AND j.queue = is_notice.queue FROM alkstore._job j WHERE j.id = job_id),
-    (SELECT d.notice AND d.queue = is_notice.queue FROM alkstore._dead_job d WHERE d.id = job_id),
+    (SELECT j.notice AND j.queue = is_notice.queue COLLATE "C" FROM alkstore._job j WHERE j.id = job_id),
+    (SELECT d.notice AND d.queue = is_notice.queue COLLATE "C" FROM alkstore._dead_job d WHERE d.id = job_id),
     false);
 END $$;
 COMMENT ON FUNCTION alkstore.is_notice(text, bigint) IS

@@ -10,7 +10,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
 BEGIN
-  RETURN alkstore._end_claims(queue, worker_id, job_id, attempt, except_ids, false);
+  RETURN alkstore._end_claims(queue COLLATE "C", worker_id, job_id, attempt, except_ids, false);
 END $$;
 COMMENT ON FUNCTION alkstore.recover_claims(text, text, bigint, bigint, bigint[]) IS
 'Ends the claims of a dead worker as `end_claims` does, but leaves jobs with a `serial_key` to their leases. Use it for

@@ -38,7 +38,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
 BEGIN
-  RETURN alkstore._release(alkstore._check_name('queue', queue), job_id, attempt, NULL, alkstore._now());
+  RETURN alkstore._release(alkstore._check_name('queue', queue COLLATE "C"), job_id, attempt, NULL, alkstore._now());
 END $$;
 COMMENT ON FUNCTION alkstore.release(text, bigint, bigint) IS
 'Returns a claimed job to its queue unprocessed, for example during a graceful shutdown. The job is ready immediately
@@ -61,7 +61,7 @@ SET enable_seqscan = off
 AS $$
 BEGIN
   RETURN alkstore._release(
-    alkstore._check_name('queue', queue), job_id, attempt, alkstore._check_option('delay_s', delay_s, 0), alkstore._now());
+    alkstore._check_name('queue', queue COLLATE "C"), job_id, attempt, alkstore._check_option('delay_s', delay_s, 0), alkstore._now());
 END $$;
 COMMENT ON FUNCTION alkstore.release(text, bigint, bigint, bigint) IS
 'Returns a claimed job to its queue after a delay, for example when a remote service asks the worker to slow down. The

@@ -55,11 +55,12 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<retry>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   moment timestamptz := alkstore._now();
   job record;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF delay_s IS NOT NULL THEN
     delay_s := alkstore._check_option('delay_s', delay_s, 0);
   END IF;
@@ -69,7 +70,7 @@ BEGIN
   IF NOT FOUND THEN
     RETURN false;
   END IF;
-  RETURN alkstore._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error, delay_s);
+  RETURN alkstore._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error COLLATE "C", delay_s);
 END $$;
 COMMENT ON FUNCTION alkstore.retry(text, bigint, bigint, text, bigint) IS
 'Records a failed attempt and schedules the job to run again. A job with no attempts left moves to the dead-letter

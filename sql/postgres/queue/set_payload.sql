@@ -7,13 +7,14 @@ CREATE OR REPLACE FUNCTION alkstore.set_payload(queue text, job_id bigint, paylo
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off
 AS $$
+<<set_payload>>
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
   moment timestamptz := alkstore._now();
   checked json;
   is_live boolean;
   is_notice boolean;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   checked := alkstore._check_payload(payload);
   LOOP
     SELECT j.notice INTO is_notice FROM alkstore._job j

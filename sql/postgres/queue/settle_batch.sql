@@ -296,13 +296,15 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
+  queue text COLLATE "C" := alkstore._pin_shard(alkstore._check_name('queue', queue));
+  outcomes text[] COLLATE "C" := outcomes;
+  errors text[] COLLATE "C" := errors;
   moment timestamptz := alkstore._now();
   others bigint[];  -- the positions of the outcomes that are still to be sent, or NULL
   retried bigint[];
-  results text[];
+  results text[] COLLATE "C";
   item record;
 BEGIN
-  queue := alkstore._pin_shard(alkstore._check_name('queue', queue));
   IF job_ids IS NULL OR attempts IS NULL THEN
     RAISE EXCEPTION 'invalid_option: job_ids and attempts must not be NULL'
       USING ERRCODE = 'AK003', HINT = 'To settle no jobs, pass empty arrays.';

@@ -68,12 +68,13 @@ RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<extend_calendar>>
 DECLARE
+  name text COLLATE "C" := alkstore._check_public_name('name', name);
   checked json;
 BEGIN
-  name := alkstore._check_public_name('name', name);
-  checked := alkstore._check_calendar(spec, run_times, payloads);
-  PERFORM FROM alkstore._schedule s WHERE s.name = extend_calendar.name AND s.spec = extend_calendar.spec FOR UPDATE;
+  checked := alkstore._check_calendar(spec COLLATE "C", run_times, payloads);
+  PERFORM FROM alkstore._schedule s WHERE s.name = extend_calendar.name AND s.spec = extend_calendar.spec COLLATE "C" FOR UPDATE;
   IF NOT FOUND THEN
     RETURN false;
   END IF;

@@ -7,8 +7,10 @@ CREATE OR REPLACE FUNCTION alkstore.pause_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<pause_schedule>>
+DECLARE
+  name text COLLATE "C" := alkstore._check_public_name('name', name);
 BEGIN
-  name := alkstore._check_public_name('name', name);
   PERFORM FROM alkstore._schedule s WHERE s.name = pause_schedule.name FOR UPDATE;
   IF FOUND THEN
     INSERT INTO alkstore._schedule_state AS t (name, paused_at) VALUES (pause_schedule.name, alkstore._now())
@@ -35,8 +37,10 @@ CREATE OR REPLACE FUNCTION alkstore.resume_schedule(name text) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<resume_schedule>>
+DECLARE
+  name text COLLATE "C" := alkstore._pin_shard(alkstore._check_public_name('name', name));
 BEGIN
-  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
   PERFORM FROM alkstore._schedule s WHERE s.name = resume_schedule.name FOR UPDATE;
   IF NOT FOUND OR NOT EXISTS (SELECT FROM alkstore._schedule_state t WHERE t.name = resume_schedule.name AND t.paused_at IS NOT NULL) THEN
     RETURN false;

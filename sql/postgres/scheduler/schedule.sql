@@ -130,14 +130,16 @@ RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<schedule>>
 DECLARE
+  name text COLLATE "C" := alkstore._check_public_name('name', name);
+  queue text COLLATE "C" := alkstore._check_public_name('queue', queue);
   seconds bigint;
 BEGIN
-  name := alkstore._check_public_name('name', name);
-  queue := alkstore._check_public_name('queue', queue);
-  seconds := alkstore._interval_s(spec);
+  seconds := alkstore._interval_s(spec COLLATE "C");
   PERFORM alkstore._save_schedule(
-    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+    name, spec COLLATE "C", seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at,
+    unique_key, serial_key);
   DELETE FROM alkstore._schedule_detail d WHERE d.name = schedule.name AND d.fired_until IS NULL;
   UPDATE alkstore._schedule_detail d SET
     catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '{}'

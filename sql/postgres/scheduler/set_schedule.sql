@@ -13,7 +13,12 @@ RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<set_schedule>>
 DECLARE
+  name text COLLATE "C" := alkstore._check_public_name('name', name);
+  queue text COLLATE "C" := alkstore._check_public_name('queue', queue);
+  spec text COLLATE "C" := spec;
+  catch_up text COLLATE "C" := catch_up;
   seconds bigint := 0::bigint;
   run_payloads json;
   content json;
@@ -21,8 +26,6 @@ DECLARE
   moment timestamptz;
   after timestamptz;
 BEGIN
-  name := alkstore._check_public_name('name', name);
-  queue := alkstore._check_public_name('queue', queue);
   IF run_times IS NULL THEN
     seconds := alkstore._interval_s(spec);
   ELSE
@@ -41,7 +44,8 @@ BEGIN
   END IF;
   PERFORM alkstore._check_options(NULL, NULL, NULL, NULL, NULL, NULL, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   previous := alkstore._save_schedule(
-    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at, unique_key, serial_key);
+    name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at,
+    unique_key COLLATE "C", serial_key);
 
   moment := alkstore._now();
   IF run_times IS NULL OR previous.interval_s IS DISTINCT FROM 0 THEN

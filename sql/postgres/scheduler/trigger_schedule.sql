@@ -27,8 +27,10 @@ CREATE OR REPLACE FUNCTION alkstore.trigger_schedule(name text) RETURNS SETOF al
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<trigger_schedule>>
+DECLARE
+  name text COLLATE "C" := alkstore._pin_shard(alkstore._check_public_name('name', name));
 BEGIN
-  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
   RETURN QUERY SELECT * FROM alkstore._trigger(trigger_schedule.name, alkstore._now(), NULL);
 END $$;
 COMMENT ON FUNCTION alkstore.trigger_schedule(text) IS
@@ -75,10 +77,11 @@ RETURNS SETOF alkstore.fired_schedule
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<trigger_run>>
 DECLARE
+  name text COLLATE "C" := alkstore._pin_shard(alkstore._check_public_name('name', name));
   content json;
 BEGIN
-  name := alkstore._pin_shard(alkstore._check_public_name('name', name));
   IF payload IS NOT NULL THEN
     content := alkstore._check_payload(payload);
   END IF;

@@ -7,9 +7,9 @@ CREATE OR REPLACE FUNCTION alkstore.notify(channel text, payload anycompatible) 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
-  message text;
+  channel text COLLATE "C" := alkstore._check_public_name('channel', channel);
+  message text COLLATE "C";
 BEGIN
-  channel := alkstore._check_public_name('channel', channel);
   message := alkstore._check_payload(payload)::text;
   -- PostgreSQL requires a NOTIFY payload to be shorter than 8000 bytes.
   IF octet_length(message) > 7999 THEN

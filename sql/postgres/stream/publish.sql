@@ -51,8 +51,10 @@ END $$;
 CREATE OR REPLACE FUNCTION alkstore.publish(stream text, payload anycompatible) RETURNS void
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
+DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
 BEGIN
-  stream := alkstore._publish(alkstore._check_public_name('stream', stream), ARRAY[alkstore._check_payload(payload)]);
+  stream := alkstore._publish(stream, ARRAY[alkstore._check_payload(payload)]);
 END $$;
 COMMENT ON FUNCTION alkstore.publish(text, anycompatible) IS
 'Appends an event to `stream`. The event is part of the caller''s transaction: it gets its offset and becomes readable
@@ -69,9 +71,9 @@ CREATE OR REPLACE FUNCTION alkstore.publish_batch(stream text, payloads anycompa
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
   batch json;
 BEGIN
-  stream := alkstore._check_public_name('stream', stream);
   batch := alkstore._check_batch(payloads);
   stream := alkstore._publish(stream, ARRAY(SELECT json_array_elements(batch)));
 END $$;

@@ -73,7 +73,9 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- A cached plan outlives the statistics that it was based on, so force the ordered index scan regardless of the estimates.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<read_stream>>
 DECLARE
+  stream text COLLATE "C" := stream;
   settled bigint;
 BEGIN
   IF (consumer IS NULL) = (after IS NULL) THEN
@@ -82,7 +84,7 @@ BEGIN
   END IF;
   IF after IS NULL THEN
     SELECT c.event_offset INTO after FROM alkstore._consumer c
-    WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer;
+    WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer COLLATE "C";
   END IF;
   settled := alkstore._settled_offset(stream, after);
   RETURN QUERY
@@ -114,10 +116,10 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
 DECLARE
-  settled bigint := alkstore._settled_offset(stream, 0);  -- must be a separate statement from the query below
+  settled bigint := alkstore._settled_offset(stream COLLATE "C", 0);  -- must be a separate statement from the query below
 BEGIN
   RETURN coalesce((
-    SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = last_offset.stream AND p.event_offset <= settled), 0);
+    SELECT max(p.event_offset) FROM alkstore._place p WHERE p.stream = last_offset.stream COLLATE "C" AND p.event_offset <= settled), 0);
 END $$;
 COMMENT ON FUNCTION alkstore.last_offset(text) IS
 'Returns the offset of the last readable event of `stream`, or 0 if there is none. Pass it to `subscribe` to receive

@@ -8,11 +8,12 @@ CREATE OR REPLACE FUNCTION alkstore.save_offset(stream text, consumer text, even
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<save_offset>>
 DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
+  consumer text COLLATE "C" := alkstore._check_name('consumer', consumer);
   moment timestamptz := alkstore._now();
 BEGIN
-  stream := alkstore._check_public_name('stream', stream);
-  consumer := alkstore._check_name('consumer', consumer);
   IF event_offset IS NULL THEN
     RAISE EXCEPTION 'invalid_option: event_offset is required' USING ERRCODE = 'AK003', HINT = 'The value is NULL.';
   END IF;

@@ -8,9 +8,11 @@ CREATE OR REPLACE FUNCTION alkstore.subscribe(stream text, consumer text, after 
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<subscribe>>
+DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
+  consumer text COLLATE "C" := alkstore._check_name('consumer', consumer);
 BEGIN
-  stream := alkstore._check_public_name('stream', stream);
-  consumer := alkstore._check_name('consumer', consumer);
   after := alkstore._check_offset('after', after);
   -- Check first, so that an application that subscribes at every startup neither writes nor waits.
   IF EXISTS (SELECT FROM alkstore._consumer c WHERE c.stream = subscribe.stream AND c.name = subscribe.consumer) THEN

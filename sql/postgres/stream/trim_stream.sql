@@ -8,11 +8,12 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- Force index scans regardless of the statistics, so that every trim visits the events in the same order.
 SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS $$
+<<trim_stream>>
 DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
   up_to bigint;
   trimmed bigint;
 BEGIN
-  stream := alkstore._check_public_name('stream', stream);
   n := alkstore._check_option('n', n, 1);
   -- least ignores NULL, so either bound may be absent. With no consumers and no event_offset, nothing is deleted.
   SELECT least(trim_stream.event_offset, min(c.event_offset)) INTO up_to FROM alkstore._consumer c WHERE c.stream = trim_stream.stream;

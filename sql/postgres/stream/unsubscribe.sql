@@ -7,9 +7,11 @@ CREATE OR REPLACE FUNCTION alkstore.unsubscribe(stream text, consumer text) RETU
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET enable_seqscan = off SET jit = off
 AS $$
+<<unsubscribe>>
+DECLARE
+  stream text COLLATE "C" := alkstore._check_public_name('stream', stream);
+  consumer text COLLATE "C" := alkstore._check_name('consumer', consumer);
 BEGIN
-  stream := alkstore._check_public_name('stream', stream);
-  consumer := alkstore._check_name('consumer', consumer);
   DELETE FROM alkstore._consumer c WHERE c.stream = unsubscribe.stream AND c.name = unsubscribe.consumer;
   RETURN FOUND;
 END $$;

@@ -350,18 +350,18 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET enable_sort = off SET jit = off
 AS $$
 DECLARE
-  suffix text;
+  tenant text COLLATE "C" := alkstore._pin_shard(alkstore._check_public_name('tenant', tenant));
+  suffix text COLLATE "C";
   scan record;
   width bigint;
   passed bigint;
   edge bigint;  -- the last ID of the window, or NULL in the last window
   last_id bigint;
-  schedules text[];
+  schedules text[] COLLATE "C";
   has_schedule boolean := false;
   jobs record;
   settings record;
 BEGIN
-  tenant := alkstore._pin_shard(alkstore._check_public_name('tenant', tenant));
   n := coalesce(alkstore._check_option('n', n, 1), 1000);
   deleted := 0::bigint;
   done := false;

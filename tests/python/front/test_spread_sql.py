@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import re
 import subprocess
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -18,6 +19,7 @@ from tests.harness.front import rows
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage
 from tests.python.helpers.roles import Roles
+from tests.python.helpers.sample_calls import SAMPLES
 from tests.python.helpers.waiting import until
 
 Select = Callable[[str], list[Any]]
@@ -112,6 +114,29 @@ def test_a_spread_queue_behaves_as_in_a_single_database(
                 assert actual == expected, step
         assert select(findings) == single(findings) != []
     assert all(rows(shard, "SELECT 1 FROM alkstore.dead_jobs") for shard in shards)
+
+
+@pytest.mark.parametrize("is_spread", [False, True])
+def test_every_call_accepts_text_that_has_a_collation(pg_url, select, is_spread):
+    """The router's own functions compare names too, and it must not garble an error."""
+    with psycopg.connect(pg_url, autocommit=True) as connection:
+        connection.execute("""
+            CREATE COLLATION public.ci (provider = icu, locale = 'und', deterministic = false);
+            CREATE DOMAIN public.word AS text COLLATE public.ci""")
+
+    def error_of(call):
+        try:
+            select(call)
+        except psycopg.Error as error:
+            return error.diag.message_primary
+
+    if is_spread:
+        select("alkstore_front.spread_tenants('q'::public.word)")
+        select("alkstore_front.queue_shard('q/tenant=t'::public.word)")
+        select("alkstore_front.move_tenant('q/tenant=t'::public.word, 1)")
+    calls = [sample.calls[0].replace("'{q}'", "ARRAY['q']") for sample in SAMPLES.values()]
+    for call in [*calls, "enqueue('', '0')"]:
+        assert error_of(re.sub("'[^']*'", r"\g<0>::public.word", call, count=1)) == error_of(call)
 
 
 def test_only_the_tenants_of_a_spread_queue_leave_its_shard(select: Select) -> None:

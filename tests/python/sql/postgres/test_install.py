@@ -525,3 +525,14 @@ def test_only_the_owner_can_uninstall(connection: psycopg.Connection, stranger: 
     connection.execute(f"SET ROLE {stranger}".encode())
     with pytest.raises(InsufficientPrivilege):
         connection.execute(UNINSTALL.encode())
+
+
+@ways
+def test_the_servers_extra_checks_of_functions_do_not_stop_an_installation(
+    install, empty_pg_url, connection, monkeypatch
+):
+    options = "-c plpgsql.extra_errors=shadowed_variables -c plpgsql.extra_warnings=all"
+    with monkeypatch.context() as patch:
+        patch.setenv("PGOPTIONS", options)
+        assert install(empty_pg_url) == []
+    works(connection)
