@@ -4,7 +4,9 @@ from __future__ import annotations
 
 import os
 from collections.abc import Iterator
+from contextlib import contextmanager, suppress
 from pathlib import Path
+from typing import Any
 from uuid import uuid4
 
 import pytest
@@ -18,6 +20,10 @@ def alkstore_url(tmp_path: Path) -> Iterator[str]:
     path of a temporary SQLite file. If the environment variable `ALKSTORE_TEST_URL` holds a
     PostgreSQL URL, the fixture creates a database on that server and drops it after the test. The
     role needs the `CREATEDB` privilege.
+
+    The value is then a plain `postgresql://` URL, which psycopg and psql accept. If the variable
+    names a driver, as in `postgresql+asyncpg://`, SQLAlchemy uses that driver for all plain
+    `postgresql://` URLs in the test's process, until the test ends.
     """
     import alkstore  # imported late, because pytest loads this plugin in every run
 
@@ -29,7 +35,7 @@ def alkstore_url(tmp_path: Path) -> Iterator[str]:
         return
     import psycopg
 
-    from .target import url, with_database
+    from .target import postgres, url, with_database
 
     name = f"alkstore_test_{uuid4().hex}"
     target = with_database(server, name)
@@ -37,6 +43,38 @@ def alkstore_url(tmp_path: Path) -> Iterator[str]:
         connection.execute(f"CREATE DATABASE {name}")
         try:
             alkstore.install(target)
-            yield target
+            with _default_driver(postgres.driver(server)):
+                yield target
         finally:
             connection.execute(f"DROP DATABASE {name} WITH (FORCE)")
+
+
+@contextmanager
+def _default_driver(driver: str | None) -> Iterator[None]:
+    """Make SQLAlchemy use this driver for `postgresql://` URLs.
+
+    The fixture's URL cannot name the driver, because psycopg, asyncpg and psql would refuse it.
+    """
+    chosen = _dialect(f"postgresql+{driver}://") if driver else None
+    if chosen is None:
+        yield
+        return
+    from sqlalchemy.dialects import registry
+
+    original = _dialect("postgresql://")
+    registry.register("postgresql", chosen.__module__, chosen.__name__)
+    try:
+        yield
+    finally:
+        registry.register("postgresql", original.__module__, original.__name__)
+
+
+def _dialect(url: str) -> Any:
+    """Return the URL's dialect class, or None if SQLAlchemy is missing or does not know it."""
+    with suppress(ImportError):
+        from sqlalchemy.engine import make_url
+        from sqlalchemy.exc import NoSuchModuleError
+
+        with suppress(NoSuchModuleError):
+            return make_url(url).get_dialect()
+    return None

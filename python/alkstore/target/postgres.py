@@ -53,6 +53,12 @@ def is_url(text: str) -> bool:
     return _SCHEME.match(text) is not None
 
 
+def driver(text: str) -> str | None:
+    """The driver that an SQLAlchemy URL names, such as `asyncpg` in `postgresql+asyncpg://`."""
+    scheme = _SCHEME.match(text)
+    return scheme[2].removeprefix("+") if scheme and scheme[2] else None
+
+
 def is_conninfo(text: str) -> bool:
     """True for libpq's keyword form, such as `host=localhost dbname=app`."""
     return _CONNINFO.match(text) is not None

@@ -166,3 +166,38 @@ def test_pytest_has_a_fixture_that_gives_a_new_database(
     with psycopg.connect(server) as connection:
         left = "SELECT datname FROM pg_database WHERE datname IN (%s, %s)"
         assert connection.execute(left, [one, two]).fetchall() == []
+
+
+DRIVER_TEST = """
+import os
+
+import psycopg
+import pytest
+from sqlalchemy import create_engine, make_url
+from sqlalchemy.ext.asyncio import create_async_engine
+
+DEFAULT = make_url("postgresql://").get_dialect()
+
+@pytest.fixture(params=["psycopg", "psycopg2", "asyncpg", "unknown"])
+def driver(request, monkeypatch):
+    server = os.environ["ALKSTORE_TEST_URL"].replace("://", f"+{request.param}://")
+    monkeypatch.setenv("ALKSTORE_TEST_URL", server)
+    yield request.param
+    assert make_url("postgresql://").get_dialect() is DEFAULT
+
+def test_driver(driver, alkstore_url):
+    psycopg.connect(alkstore_url).close()
+    if driver in ("psycopg", "psycopg2"):
+        assert create_engine(alkstore_url).dialect.driver == driver
+    if driver in ("psycopg", "asyncpg"):
+        assert create_async_engine(alkstore_url).dialect.driver == driver
+"""
+
+
+@pytest.mark.slow
+def test_sqlalchemy_uses_the_driver_of_the_test_url(
+    pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("ALKSTORE_TEST_URL", os.environ[URL_VARIABLE])
+    pytester.makepyfile(DRIVER_TEST)
+    pytester.runpytest_subprocess().assert_outcomes(passed=4)
