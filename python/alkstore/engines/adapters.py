@@ -21,8 +21,14 @@ from ..errors import Unavailable, driver_error
 from .sqlite.files import warn_if_mount_point
 
 SQLITE, POSTGRES = "sqlite", "postgresql"  # the names that SQLAlchemy and Django use
+_ENGINE_NAMES = {SQLITE: "SQLite", POSTGRES: "PostgreSQL"}
+_DRIVER_DIALECTS = {
+    **dict.fromkeys(("sqlite3", "aiosqlite"), SQLITE),
+    **dict.fromkeys(("psycopg", "psycopg2", "asyncpg"), POSTGRES),
+}
 
 _PENDING_ROLLBACK_AFTER_DISCONNECT = "8s2b"  # SQLAlchemy's error code
+_INTRANS = 2  # libpq's status of a connection whose transaction is open and has not failed
 
 
 def execute_on(tx: Any, call: Call[Any], dialect: str) -> Rows:
@@ -169,12 +175,66 @@ def _in_format_paramstyle(call: Call[Any]) -> tuple[str, Sequence[Any]]:
 
 def _unsupported_tx(tx: object, dialect: str, mode: str) -> TypeError:
     kind = type(tx)
-    engine = "SQLite" if dialect == SQLITE else "PostgreSQL"
+    engine = _ENGINE_NAMES[dialect]
+    if (other := _dialect_of(tx)) not in (None, dialect):
+        return TypeError(
+            f"tx must be a Transaction or a connection to {engine}, which alkstore uses, but this "
+            f"{kind.__module__}.{kind.__qualname__} is connected to "
+            f"{_ENGINE_NAMES.get(str(other), other)}: give both the same database"
+        )
     return TypeError(
         f"tx must be a Transaction or a connection to {engine}, such as an SQLAlchemy session, and "
         f"{mode} call needs {mode} one (for a task, enqueue() is sync and aenqueue() is async); "
         f"got {kind.__module__}.{kind.__qualname__}"
     )
+
+
+def _dialect_of(tx: Any) -> str | None:
+    """Return the dialect of a connection or session for an error message, or None if unknown."""
+    for kind in type(tx).__mro__:
+        if dialect := _DRIVER_DIALECTS.get(kind.__module__.partition(".")[0]):
+            return dialect
+    with suppress(Exception):  # tx can be any object, or a session without a bind
+        bind = tx.get_bind() if hasattr(tx, "get_bind") else tx
+        name = bind.vendor if hasattr(bind, "vendor") else bind.dialect.name
+        return name if isinstance(name, str) else None
+    return None
+
+
+def open_transaction(tx: Any) -> Any:
+    """Return the `tx` through which its uncommitted rows can be read, or None if it has none.
+
+    This never begins a transaction, which would outlast the read.
+    """
+    if isinstance(tx, Transaction | AsyncTransaction):
+        inner = tx._transaction if isinstance(tx, AsyncTransaction) else tx
+        return None if inner._connection is None else tx
+    if hasattr(tx, "session_factory"):  # SQLAlchemy's scoped_session
+        tx = tx()
+    if hasattr(tx, "get_bind"):
+        if tx.in_transaction() and tx.is_active:
+            return tx if _is_async(tx) else open_transaction(tx.connection())
+        # A test can bind its sessions to a connection whose transaction it will roll back.
+        return open_transaction(getattr(tx, "bind", None) if _is_async(tx) else tx.get_bind())
+    return tx if not is_closed(tx) and _is_in_transaction(tx) else None
+
+
+def _is_in_transaction(connection: Any) -> bool:
+    if hasattr(connection, "vendor"):  # Django
+        return _is_in_transaction(connection.connection)
+    if hasattr(connection, "exec_driver_sql") and not _is_async(connection):
+        # SQLAlchemy does not know whether the transaction has failed, or has begun at all.
+        is_open = connection.in_transaction() and not connection.invalidated
+        return bool(is_open and _is_in_transaction(connection.connection.driver_connection))
+    if hasattr(connection, "is_in_transaction"):  # asyncpg
+        return bool(connection.is_in_transaction())
+    with suppress(sqlite3.ProgrammingError, ValueError):  # from a closed sqlite3 or aiosqlite one
+        if (state := getattr(connection, "in_transaction", None)) is not None:
+            return bool(state() if callable(state) else state)
+        if hasattr(connection, "info"):  # psycopg and psycopg2
+            return getattr(connection.info, "transaction_status", None) == _INTRANS
+        return hasattr(connection, "cursor")  # a driver that does not report its state
+    return False
 
 
 def is_lost(raised: Exception, tx: object) -> bool:
