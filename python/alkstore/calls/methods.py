@@ -126,7 +126,7 @@ def execute_in_tx(store: CallExecutor[Any], describe: Callable[[], Operation[Any
 
     def track() -> Operation[Any]:
         work = describe()
-        return tracked(work, store._calls.SINGLE_WRITER) if isinstance(work, Call) else work
+        return tracked(work, store._calls.IS_SQLITE) if isinstance(work, Call) else work
 
     return execute_async(store, track) if is_async_store(store) else store._execute(track)
 

@@ -11,7 +11,7 @@ def next_run_query(calls: Calls) -> Call[Rows]:
     sql = """
         SELECT extract(epoch FROM alkstore._now())::bigint,
             extract(epoch FROM (SELECT min(next_run_at) FROM alkstore.schedules))::bigint"""
-    if calls.SINGLE_WRITER:
+    if calls.IS_SQLITE:
         sql = "SELECT now, (SELECT min(next_run_at) FROM alkstore_schedules) FROM __alkstore_clock"
     return Call(sql, (), list)
 
@@ -22,7 +22,7 @@ def payload_query(calls: Calls, prefix: str, after: str, n: int) -> Call[Rows]:
         SELECT name, queue, payload::text FROM alkstore.schedules
         WHERE starts_with(payload::text, $1::text) AND name > $2::text
         ORDER BY name LIMIT $3::bigint"""
-    if calls.SINGLE_WRITER:
+    if calls.IS_SQLITE:
         sql = """
             SELECT name, queue, payload FROM alkstore_schedules
             WHERE instr(payload, ?) = 1 AND name > ? ORDER BY name LIMIT ?"""
@@ -43,7 +43,7 @@ def schedule_query(
     runs_ahead, planned_until and paused. `runs_below` selects the calendars with fewer runs
     ahead. The rows are sorted by name, and `after` and `n` select a page.
     """
-    describe = _on_sqlite if calls.SINGLE_WRITER else _on_postgres
+    describe = _on_sqlite if calls.IS_SQLITE else _on_postgres
     return describe(name, payload_prefix, runs_below, n, after)
 
 

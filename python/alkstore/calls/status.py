@@ -139,7 +139,7 @@ def to_child_result(row: Sequence[Any]) -> ChildResult:
 
 def child_payloads(calls: Calls, children: Sequence[ChildResult]) -> Call[Rows]:
     """Read the history of acked children, as rows of the job ID and the payload's bytes or None."""
-    sql = _SQLITE_PAYLOADS if calls.SINGLE_WRITER else _POSTGRES_PAYLOADS
+    sql = _SQLITE_PAYLOADS if calls.IS_SQLITE else _POSTGRES_PAYLOADS
     return Call(sql, (json.dumps([child[:2] for child in children]),), list)
 
 

@@ -17,16 +17,16 @@ def query(calls: Calls, sql: str, bound: dict[str, Any]) -> Call[Rows]:
     def placeholder(match: re.Match[str]) -> str:
         used.append(bound[match[1]])
         kind = "bigint" if isinstance(used[-1], int) else "text"
-        return "?" if calls.SINGLE_WRITER else f"${len(used)}::{kind}"
+        return "?" if calls.IS_SQLITE else f"${len(used)}::{kind}"
 
-    if calls.SINGLE_WRITER:
+    if calls.IS_SQLITE:
         sql = sql.replace("alkstore._", "__alkstore_").replace("alkstore.", "alkstore_")
     return Call(re.sub(r"\$(\w+)", placeholder, sql), tuple(used), list)
 
 
 def select(calls: Calls, columns: str, source: str, **bound: Any) -> Call[Rows]:
     """On SQLite, a JSON array avoids the converters of the caller's connection."""
-    if not calls.SINGLE_WRITER:
+    if not calls.IS_SQLITE:
         return query(calls, f"SELECT {columns} FROM alkstore.{source}", bound)
     arrays = query(calls, f"SELECT json_array({columns}) FROM alkstore.{source}", bound)
     return arrays.then(lambda rows: [json.loads(row) for (row,) in rows])

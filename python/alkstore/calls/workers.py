@@ -2,12 +2,12 @@
 
 import json
 
-from . import Call, Calls, sqlite
+from . import Call, Calls
 
 
 def check_in_tasks(calls: Calls, reports: dict[str, str]) -> Call[object]:
     """PostgreSQL takes one queue, because a statement through a router is not atomic."""
-    if calls is sqlite:
+    if calls.IS_SQLITE:
         sql = """
             INSERT INTO alkstore_check_in_tasks(queue, tasks)
             SELECT value ->> 0, value ->> 1 FROM json_each(?)"""

@@ -11,7 +11,7 @@ from functools import partial
 from ..engines.interface import Engine, Session
 from ..engines.retries import is_permanent
 from ..errors import Busy, Unavailable
-from .queue_state import Claimer
+from .queue_state import QueueState
 from .rotation import ISOLATED_WAIT_S, DueQueues
 
 _LATE_REPLY_S = 0.5  # after this long, the jobs of an unanswered claim get heartbeats
@@ -76,25 +76,25 @@ class Failures:
         """True if the last claim of every queue has succeeded."""
         return not (self._unproven or [c for c in self._queues.isolated if c.tenants.failures])
 
-    def record_success(self, claimer: Claimer) -> None:
-        self._unproven.discard(claimer)
+    def record_success(self, queue_state: QueueState) -> None:
+        self._unproven.discard(queue_state)
 
     def record_failed_round(
-        self, claims: Mapping[Claimer, Iterable[str]], error: Exception, is_cause: bool
+        self, claims: Mapping[QueueState, Iterable[str]], error: Exception, is_cause: bool
     ) -> None:
         """Make the queues suspects. Start a backoff if the round's only claim `is_cause`."""
-        for claimer, queues in claims.items():
-            claimer.backoff.record_failed_round()
+        for queue_state, queues in claims.items():
+            queue_state.backoff.record_failed_round()
             if isinstance(error, Unavailable) or self._engine.is_router:  # it may have committed
-                self._queues.rotation.postpone(claimer, 0.0)
+                self._queues.rotation.postpone(queue_state, 0.0)
             else:
                 self._unseen.record_answer(queues)
             if not is_cause:  # the worker may be full before it gets to this queue again
-                claimer.subscription.hand_off()
+                queue_state.subscription.hand_off()
             elif not is_permanent(error):
-                single = claimer.tenants.single
+                single = queue_state.tenants.single
                 took_s = time.monotonic() - self._unseen.requested_at if single else 0.0
-                self.back_off([single or claimer.queue], error, took_s)
+                self.back_off([single or queue_state.queue], error, took_s)
 
     def release_unseen(self, session: Session, is_last: bool = False) -> bool:
         """Release the unseen jobs, so that they lose no attempt. Return True if none are left.
@@ -108,8 +108,8 @@ class Failures:
         return not unanswered
 
     def _retry_at(self, queue: str) -> float:
-        claimer = self._queues.claimer(queue)
-        return max(claimer.backoff.until, claimer.tenants.retry_at(queue))
+        queue_state = self._queues.state_of(queue)
+        return max(queue_state.backoff.until, queue_state.tenants.retry_at(queue))
 
     def _release_unseen(self, session: Session, queues: list[str]) -> None:
         for locked in self._unseen.release(session, queues):
@@ -135,20 +135,20 @@ class Failures:
         is_outage = self._engine.is_outage(error) and not is_timeout
         for queue in queues:
             wait_s = self._start_backoff(queue, took_s, is_outage)
-            self._unproven.add(self._queues.claimer(queue))
+            self._unproven.add(self._queues.state_of(queue))
             self._engine.log_throttled(
                 "queue %r: claim failed: %s; trying again in %.1f s", queue, error, wait_s
             )
 
     def _start_backoff(self, queue: str, took_s: float = 0.0, is_outage: bool = False) -> float:
         """Start a backoff, which spares the queue's other tenants if it can. Return its length."""
-        claimer, now = self._queues.claimer(queue), time.monotonic()
-        claimer.size.record_failure()
-        if is_outage or not claimer.tenants:
-            claimer.on_failure(now)
-            self._queues.rotation.postpone(claimer, claimer.backoff.until)
-            return claimer.backoff.until - now
-        self._queues.isolate(claimer, now)
+        queue_state, now = self._queues.state_of(queue), time.monotonic()
+        queue_state.size.record_failure()
+        if is_outage or not queue_state.tenants:
+            queue_state.on_failure(now)
+            self._queues.rotation.postpone(queue_state, queue_state.backoff.until)
+            return queue_state.backoff.until - now
+        self._queues.isolate(queue_state, now)
         # The pause keeps thousands of failing tenants from causing as many errors at once.
-        self._queues.rotation.postpone(claimer, now + ISOLATED_WAIT_S)
-        return claimer.tenants.record_failure(queue, took_s, now)
+        self._queues.rotation.postpone(queue_state, now + ISOLATED_WAIT_S)
+        return queue_state.tenants.record_failure(queue, took_s, now)

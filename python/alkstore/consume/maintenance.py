@@ -164,7 +164,7 @@ class Maintenance:
         handlers = 0 if self._is_stuck() else self._handlers
         for queue, counters in self._activity.items():
             report = counters.check_in(self._worker_id, queue, handlers)
-            alone = bool(counters.calls) and not session.calls.SINGLE_WRITER
+            alone = bool(counters.calls) and not session.calls.IS_SQLITE
             if batch and (alone or len(batch) == _CHECK_IN_BATCH_SIZE):
                 yield batch
                 batch = []

@@ -45,17 +45,17 @@ def consume(
         Claimers(store, [queue], wakeup, worker_id, poll_s).subscribed() as claimers,
         stop._on_stop(wakeup.notify),
     ):
-        claimer = claimers.queues.by_queue[queue]
-        with Maintenance(engine, session, worker_id, 1, {queue: claimer.activity}):
+        queue_state = claimers.queues.by_queue[queue]
+        with Maintenance(engine, session, worker_id, 1, {queue: queue_state.activity}):
             try:
                 while not stop.is_set():
                     claimers.failures.release_unseen(session)
                     if not claimers.queues.due(time.monotonic()):
                         claimers.queues.defer()
                         wakeup.wait(claimers.due_in_s())
-                    elif claimers.poller.poll(session, [claimer], will_write=False):
-                        n = 1 if claimer.is_limited else batch
-                        prefetched.extend(claimers.claim(session, claimer, n))
+                    elif claimers.poller.poll(session, [queue_state], will_write=False):
+                        n = 1 if queue_state.is_limited else batch
+                        prefetched.extend(claimers.claim(session, queue_state, n))
                     while prefetched and not stop.is_set():
                         # Fetch before popping, so that an exception still releases the job.
                         has_payload = prefetched[0].size or _fetch(engine, session, prefetched[0])

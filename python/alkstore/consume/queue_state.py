@@ -49,7 +49,7 @@ class ClaimResult(NamedTuple):
     is_clock_ahead: bool  # a test has advanced it, but PostgreSQL's polls use the real time
 
 
-class Claimer:
+class QueueState:
     """One queue of a worker or consume() loop. Other classes report events, and read the state."""
 
     def __init__(

@@ -10,7 +10,7 @@ from ..engines.interface import Engine, Session
 from ..engines.notifier import TenantWakeups
 from ..engines.retries import Backoff, is_permanent
 from .polls import Poller
-from .queue_state import Claimer, State
+from .queue_state import QueueState, State
 from .rotation import DueQueues
 
 # Tenants' jobs can become ready without a notification, so they are listed at this interval. A slow
@@ -33,7 +33,7 @@ class TenantFinder:
         self._queues = queues
         self._poller = poller
         self.recheck()
-        if engine.calls.SINGLE_WRITER:
+        if engine.calls.IS_SQLITE:
             self.schedule.disable_idle_checks()
 
     def recheck(self) -> None:
@@ -45,7 +45,9 @@ class TenantFinder:
     def found_all_empty(self) -> bool:
         """True if no queue or tenant had a ready job when it was last checked."""
         is_checked = self._found_none and not self._queues.rotation.due
-        return is_checked and all(claimer.state is State.EMPTY for claimer in self._queues.named)
+        return is_checked and all(
+            queue_state.state is State.EMPTY for queue_state in self._queues.named
+        )
 
     def active_tenants(self, session: Session) -> list[str]:
         """Return the queues of the tenants that have jobs for this consumer."""
@@ -71,7 +73,7 @@ class TenantFinder:
         self._found_none = not queues
         self._record_listing(queues, time.monotonic())
         self.schedule.record_success(started_at, time.monotonic(), is_idle)
-        if session.calls.SINGLE_WRITER:  # its notifier does not see tenants' delayed jobs
+        if session.calls.IS_SQLITE:  # its notifier does not see tenants' delayed jobs
             self.schedule.align(self._poller.next_second(session, started_at))
         if is_idle:
             self._queues.postpone_poll(started_at)
@@ -88,18 +90,18 @@ class TenantFinder:
 
     def _record_listing(self, tenants: list[str], now: float) -> None:
         queues = self._queues
-        listed: dict[Claimer, list[str]] = {queues.by_queue[base]: [] for base in self.bases}
+        listed: dict[QueueState, list[str]] = {queues.by_queue[base]: [] for base in self.bases}
         for name in tenants:
-            if (claimer := queues.claimer(name)) in listed:
-                listed[claimer].append(name)
-            elif claimer not in queues.rotation.due:
-                claimer.on_tenant_jobs()
-                queues.make_due(claimer, now)
-        for claimer, names in listed.items():
-            claimer.tenants.record_listing(names, claimer.is_busy(), now)
+            if (queue_state := queues.state_of(name)) in listed:
+                listed[queue_state].append(name)
+            elif queue_state not in queues.rotation.due:
+                queue_state.on_tenant_jobs()
+                queues.make_due(queue_state, now)
+        for queue_state, names in listed.items():
+            queue_state.tenants.record_listing(names, queue_state.is_busy(), now)
             if names:
-                claimer.on_tenant_jobs()
-                queues.make_due(claimer, now)
+                queue_state.on_tenant_jobs()
+                queues.make_due(queue_state, now)
 
 
 class ListingSchedule:

@@ -39,7 +39,7 @@ def has_outdated_statistics(store: Store) -> bool:
     def finds(source: str, *values: str | int) -> bool:
         return store._engine.execute(Call(f"SELECT 1 FROM {source}", values, bool))
 
-    if not store._calls.SINGLE_WRITER or not finds("sqlite_schema WHERE name = 'sqlite_stat1'"):
+    if not store._calls.IS_SQLITE or not finds("sqlite_schema WHERE name = 'sqlite_stat1'"):
         return False
     was_small = "sqlite_stat1 WHERE tbl = ? GROUP BY tbl HAVING max(CAST(stat AS INTEGER)) < ?"
     return any(

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
-from ..calls import Calls, batches, sqlite
+from ..calls import Calls, batches
 from ..calls.workers import check_in_tasks
 from ..consume.maintenance import Maintenance
 from ..engines.interface import Session
@@ -98,7 +98,7 @@ class TaskMaintenance(Maintenance):
             entries = [counts.entry(task) for task, counts in tasks.items()]
             batch[queue] = json.dumps(entries, ensure_ascii=False)
             size += len(entries)
-            if size >= _TASKS_PER_STATEMENT or calls is not sqlite:
+            if size >= _TASKS_PER_STATEMENT or not calls.IS_SQLITE:
                 yield batch
                 batch, size = {}, 0
         if batch:

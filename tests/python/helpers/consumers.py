@@ -191,7 +191,9 @@ class ConsumerSpy:
             return jobs
 
         def watched_poll(poller: Poller, session: Any, due: Any, will_write: bool) -> Any:
-            unclaimed = [claimer for claimer in due if claimer.state is not State.JUST_EMPTIED]
+            unclaimed = [
+                queue_state for queue_state in due if queue_state.state is not State.JUST_EMPTIED
+            ]
             still_due = poll(poller, session, due, will_write)
             self.looks += [(worker_ids[poller], 0) for c in unclaimed if c not in still_due]
             return still_due

@@ -99,6 +99,7 @@ def test_keys_of_a_file_of_0_25_0_are_upgraded_and_moved(sqlite_path, pg_url):
         old = sqlite_calls.enqueue_once("q", '{"task": "t"}', idempotency_key="old")(execute)
         sqlite_calls.enqueue_once("q/tenant=a", "1", idempotency_key="old")(execute)
         assert sqlite_calls.key_task("q", "old")(execute) is None
+        assert sqlite_calls.active_tenants(["q"])(execute) == ["q/tenant=a"]
         with pytest.raises(alkstore.VersionMismatch):
             set_payload(sqlite_calls, "q", old, 1)(execute)
     alkstore.install(sqlite_path)

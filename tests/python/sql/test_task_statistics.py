@@ -19,7 +19,7 @@ ROUND_MS = sorted({bits << shift for bits in range(8) for shift in range(20)}, r
 
 
 def read(store, view):
-    prefix = "alkstore_" if store._calls.SINGLE_WRITER else "alkstore."
+    prefix = "alkstore_" if store._calls.IS_SQLITE else "alkstore."
     return Counter(
         tuple(map(plain, row)) for row in execute(store, f"SELECT * FROM {prefix}{view}")
     )

@@ -34,7 +34,7 @@ def seen(engine_app):
 
 def test_a_result_keeps_its_type_after_the_period_of_the_history(engine_app, seen):
     store = engine_app.store
-    prefix, past = ("__alkstore_", 0) if store._calls.SINGLE_WRITER else ("alkstore._", "'epoch'")
+    prefix, past = ("__alkstore_", 0) if store._calls.IS_SQLITE else ("alkstore._", "'epoch'")
     for table in ("attempt", "status"):
         sql = f"UPDATE {prefix}{table} SET ended_at = {past}, prune_at = {past} RETURNING 1"
         store._engine.execute(Call(sql, (), list))

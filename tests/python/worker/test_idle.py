@@ -46,8 +46,8 @@ class Consumer:
             self.claimers.failures.release_unseen(self)
             self.claimers.finder.find_tenants(self)
             while due := self.claimers.queues.due(self.now):
-                for claimer in self.claimers.poller.poll(self, due, will_write=False):
-                    for claimed in self.claimers.claim(self, claimer, 1):
+                for queue_state in self.claimers.poller.poll(self, due, will_write=False):
+                    for claimed in self.claimers.claim(self, queue_state, 1):
                         self.payloads.append(claimed.job.payload)
                         claimed.job.ack()
             self.now += 1

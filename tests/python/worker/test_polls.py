@@ -55,16 +55,16 @@ def test_a_consumer_without_capacity_wakes_another_for_a_polled_job(store, notif
 
 def test_a_consumer_that_passed_on_a_wake_up_gets_the_next_one(store, notifier):
     with subscribed(store) as (claimers, session):
-        [claimer] = claimers.queues.due(time.monotonic())
-        assert claimers.claim(session, claimer, 1) == []
+        [queue_state] = claimers.queues.due(time.monotonic())
+        assert claimers.claim(session, queue_state, 1) == []
         notifier.wake("q")
         claimers.queues.defer()
         while claimers.poller.poll(
             session, claimers.queues.due(time.monotonic()), will_write=False
         ):
-            assert claimers.claim(session, claimer, 1) == []
+            assert claimers.claim(session, queue_state, 1) == []
         notifier.wake("q")
-        assert claimers.queues.due(time.monotonic()) == [claimer]
+        assert claimers.queues.due(time.monotonic()) == [queue_state]
 
 
 def test_all_jobs_run_after_a_test_has_advanced_the_clock(store, clock, notifier, monkeypatch):

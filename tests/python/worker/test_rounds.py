@@ -186,8 +186,8 @@ def due_queues(n):
 )
 def test_a_round_divides_its_capacity_among_the_due_queues(wanted, free, backlogs, shares):
     due = due_queues(len(backlogs))
-    for claimer, backlog in zip(due, backlogs, strict=True):
-        claimer.has_backlog = backlog == "y"
+    for queue_state, backlog in zip(due, backlogs, strict=True):
+        queue_state.has_backlog = backlog == "y"
     assert list(divide(wanted, free, due, 55 * len(due)).values()) == shares
 
 

@@ -22,7 +22,7 @@ def declares_history(queue: str) -> bool:
 def stored_history(store: Any) -> frozenset[str]:
     """Return the queues whose history is on in the database, as far as the role may know."""
     may_read = Call(_MAY_READ, (), lambda rows: rows[0][0])
-    if not (store._calls.SINGLE_WRITER or store._execute(lambda: may_read)):
+    if not (store._calls.IS_SQLITE or store._execute(lambda: may_read)):
         return frozenset()
     rows = store._execute(store._calls.queue_settings)
     return frozenset(queue for queue, keep_s, _ in rows if keep_s)

@@ -6,7 +6,6 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Siz
 from contextlib import contextmanager
 from typing import Any, NamedTuple, cast
 
-from ...calls import sqlite
 from ...calls.deploy import ROLE_AND_QUOTED_NAME, denied_objects, suggested_statement
 from ...errors import Unavailable, is_missing_privilege
 from ...store import Store
@@ -26,7 +25,7 @@ class Role(NamedTuple):
 
     @classmethod
     def of(cls, store: Store) -> Role:
-        if store._calls is sqlite:
+        if store._calls.IS_SQLITE:
             return cls()
         call = denied_objects(cast(Any, store._engine)._schema)
         [(name, schema, denied)] = store._engine.execute(call)

@@ -16,7 +16,6 @@ from collections.abc import Iterable
 from functools import partial
 from typing import NamedTuple
 
-from ...calls import sqlite
 from ...calls.deploy import locks_with_prefix, server_time_us
 from ...calls.reserved import APP_LOCK_PREFIX
 from ...engines.interface import Session
@@ -73,7 +72,7 @@ class Roster:
         self._store.acquire_lock(self._lease, str(self._own), _LEASE_S)
 
     def _now_us(self) -> int:
-        if self._store._calls is sqlite:
+        if self._store._calls.IS_SQLITE:
             return time.time_ns() // 1000
         return self._store._engine.execute(server_time_us())
 
