@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import subprocess
 import sys
+from base64 import b64encode
+from collections.abc import Callable
 from pathlib import Path
+from typing import Any
 
+import httpx2
 import pytest
-from flask import Flask
-from starlette.applications import Starlette
+from starlette.middleware.sessions import SessionMiddleware
 
 import alkstore
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
@@ -17,7 +20,9 @@ from tests.python.helpers.manual import BLOCK, ROOT, URL
 pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
-STARLETTE, DJANGO, FLASK = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
+FASTAPI, FLASK, DJANGO = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
+PASSWORD = "pässword"
+both_frameworks = pytest.mark.parametrize("example", [FASTAPI, FLASK], ids=["fastapi", "flask"])
 
 # Django can be set up only once per process, and other tests do that, so this runs in a subprocess.
 SETTINGS = """
@@ -25,7 +30,6 @@ import sys
 
 import django
 from django.conf import settings
-from django.urls import include, path
 
 settings.configure(
     SECRET_KEY="secret",
@@ -65,24 +69,101 @@ for answer in (
 """
 
 
-def test_the_dashboard_mounts_in_starlette(sqlite_path: Path) -> None:
+Mount = Callable[..., dict[str, Any]]
+
+
+@pytest.fixture
+def mount(sqlite_path: Path, monkeypatch: pytest.MonkeyPatch) -> Mount:
+    """Return a function that runs an example, and returns its names and a `browser`."""
     alkstore.install(sqlite_path)
-    site = Starlette()
-    exec(STARLETTE.replace(URL, str(sqlite_path)), {"site": site})  # noqa: S102
-    browser = client(site)
-    assert browser.get("/jobs").headers["location"] == "http://testserver/jobs/"
-    assert Page(browser.get("/jobs/").text).links[:3] == ["./", "tasks", "jobs"]
+
+    def run(example: str, password: str = PASSWORD) -> dict[str, Any]:
+        monkeypatch.setenv("DASHBOARD_PASSWORD", password)
+        names: dict[str, Any] = {"__name__": __name__}
+        exec(example.replace(URL, str(sqlite_path)), names)  # noqa: S102
+        if "flask" in example:
+            transport = httpx2.WSGITransport(names["site"])
+            names["browser"] = httpx2.Client(transport=transport, base_url="http://testserver")
+        else:
+            names["browser"] = client(names["site"])
+        names["browser"].headers.update(SAME_ORIGIN_HEADERS)
+        return names
+
+    return run
+
+
+def login(user_and_password: str) -> dict[str, str]:
+    return {"Authorization": f"Basic {b64encode(user_and_password.encode()).decode()}"}
+
+
+def was_paused(path: Path) -> bool:
+    with alkstore.open(path) as store:
+        return store.queue("q").resume()
+
+
+@both_frameworks
+def test_a_mounted_dashboard_refuses_every_route_without_the_login(
+    mount: Mount, example: str, sqlite_path: Path
+) -> None:
+    browser = mount(example)["browser"]
+    routes = [route.path for route in alkstore.web.app(sqlite_path, write=True).routes]
+    for path in (*routes, "/static/style.css", "/metrics", "//jobs", "/dead/"):
+        for method in "GET", "HEAD", "POST":
+            answer = browser.request(method, f"/jobs{path}?queue=q")
+            assert answer.status_code == 401, (method, path)
+            assert answer.headers["www-authenticate"].startswith("Basic ")
+    wrong = [login(each) for each in ("admin:wrong", "admin:", f"ada:{PASSWORD}")]
+    for headers in (*wrong, {"Authorization": "Basic"}, {"Authorization": "Basic ä".encode()}):
+        assert browser.post("/jobs/pause?queue=q", headers=headers).status_code == 401
+    assert not was_paused(sqlite_path)
+
+
+@both_frameworks
+def test_a_mounted_dashboard_works_with_the_login(
+    mount: Mount, example: str, sqlite_path: Path
+) -> None:
+    names = mount(example)
+    names["site"].get("/orders")(lambda: "open")
+    browser = names["browser"]
+    assert browser.get("/orders").status_code == 200  # the rest of the site needs no password
+    browser.headers.update(login(f"admin:{PASSWORD}"))
+    assert Page(browser.get("/jobs", follow_redirects=True).text).links[:3] == [
+        "./",
+        "tasks",
+        "jobs",
+    ]
     assert browser.get("/jobs/static/style.css").status_code == 200
-    answer = browser.post("/jobs/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
+    cross_site = browser.post("/jobs/pause?queue=q", headers={"sec-fetch-site": "cross-site"})
+    assert (cross_site.status_code, was_paused(sqlite_path)) == (403, False)
+    answer = browser.post("/jobs/pause?queue=q")
     assert answer.headers["location"] == "queue?queue=q&did=pause&took=1"
+    assert was_paused(sqlite_path)
+    form = {"concurrency": "2", "rate": "", "per_s": ""}
+    assert browser.post("/jobs/limit?queue=q", data=form).status_code == 303
 
 
-def test_the_dashboard_mounts_in_flask(sqlite_path: Path) -> None:
-    alkstore.install(sqlite_path)
-    site = Flask(__name__)
-    exec(FLASK.replace(URL, str(sqlite_path)), {"site": site})  # noqa: S102
-    for path in ("/", "/dead", "/static/style.css"):
-        assert site.test_client().get(f"/jobs{path}", buffered=True).status_code == 200
+@both_frameworks
+def test_an_empty_password_admits_nobody(mount: Mount, example: str) -> None:
+    browser = mount(example, password="")["browser"]
+    assert browser.get("/jobs/", headers=login("admin:")).status_code == 401
+
+
+@both_frameworks
+def test_the_login_can_come_from_the_session_of_the_site(mount: Mount, example: str) -> None:
+    session = "session" if example == FLASK else "request.session"
+    check = 'PASSWORD != "" and compare_digest(given, expected)'
+    own_login = example.replace(check, f'"admin" in {session}')
+    if example == FLASK:
+        own_login += "from flask import session\nsite.secret_key = 'key'\n"
+    parameter = "" if example == FLASK else "request: Request"
+    own_login += (
+        f"@site.get('/login')\ndef log_in({parameter}): return {session}.setdefault('admin', 'ada')"
+    )
+    names = mount(own_login)
+    if example == FASTAPI:
+        names["site"].add_middleware(SessionMiddleware, secret_key=PASSWORD)
+    statuses = [names["browser"].get(path).status_code for path in ("/jobs/", "/login", "/jobs/")]
+    assert statuses == [401, 200, 200]
 
 
 def test_the_dashboard_mounts_in_django_behind_the_admin_login(sqlite_path: Path) -> None:
