@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import re
 import signal
 import subprocess
@@ -14,7 +15,6 @@ from urllib.parse import urlsplit
 
 import psycopg
 import pytest
-from fastapi import FastAPI
 from fastapi.testclient import TestClient
 from sqlalchemy import Engine, create_engine, text
 from sqlalchemy.exc import IntegrityError
@@ -24,12 +24,18 @@ from alkstore.testing import adrain, enqueued
 from tests.harness import pgbouncer
 from tests.python.documents.guides import granted, read
 from tests.python.helpers.manual import blocks, run_python
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.slow
 
 PAGE = read("guides/fastapi", "python")
-PROGRAM = "\n\n".join(blocks(PAGE, "python"))
+*SHOP, RUN_WORKER = blocks(PAGE, "python")
+PROGRAM = "\n\n".join(SHOP)
+WITH_WORKER = PROGRAM.replace(
+    "api = FastAPI()", f"{RUN_WORKER}\napi = FastAPI(lifespan=run_worker)"
+)
+FAILING_WORKER = WITH_WORKER.replace("    yield\n    await engine.dispose()", "    yield 1 / 0")
 TABLE = "orders (id integer PRIMARY KEY, state text)"
 
 
@@ -54,7 +60,7 @@ def database(engine: str, target: str, monkeypatch: pytest.MonkeyPatch) -> Itera
 @pytest.fixture
 def shop(database: Engine) -> Iterator[ModuleType]:
     page = ModuleType("shop")
-    run_python(PROGRAM, names=vars(page))
+    run_python(WITH_WORKER, names=vars(page))
     yield page
     page.tasks.close()
 
@@ -84,17 +90,60 @@ def test_a_worker_process_runs_the_job_of_a_request(
     assert (orders(database), enqueued(shop.confirm)) == ([(7, "confirmed")], [])
 
 
-def test_the_web_process_runs_a_worker(shop: ModuleType, database: Engine) -> None:
-    api = FastAPI(lifespan=shop.run_worker)
-    api.include_router(shop.api.router)
-    with TestClient(api) as client:
+def test_a_job_that_is_enqueued_after_the_last_commit_is_discarded(shop: ModuleType) -> None:
+    async def enqueue_late() -> int:
+        async with shop.Session() as session:
+            await session.commit()
+            job_id = await shop.confirm.using(tx=session).aenqueue(7)
+        await shop.engine.dispose()
+        return job_id
+
+    assert (asyncio.run(enqueue_late()), enqueued(shop.confirm)) == (1, [])
+
+
+def test_the_web_process_runs_a_worker(
+    shop: ModuleType, database: Engine, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    assert "`RUN_WORKER=1 uvicorn shop:api`" in PAGE
+    monkeypatch.setenv("RUN_WORKER", "1")
+    with TestClient(shop.api) as client:
         client.post("/orders/7")
         until(lambda: orders(database) == [(7, "confirmed")])
 
 
-def test_a_worker_that_fails_to_start_stops_the_server(database: Engine, tmp_path: Path) -> None:
-    program = PROGRAM.replace("    yield\n    await engine.dispose()", "    yield 1 / 0")
-    (tmp_path / "shop.py").write_text(f"{program}\napi = FastAPI(lifespan=run_worker)")
+APPLICATION_TESTS = """
+from threading import Event
+
+def test_no_worker_starts(monkeypatch):
+    monkeypatch.setattr(type(tasks), "worker", None)
+    with TestClient(api):
+        pass
+
+def test_with_a_worker(monkeypatch):
+    has_ended, stop = Event(), stop_server
+    monkeypatch.setitem(globals(), "stop_server", lambda worker: (stop(worker), has_ended.set()))
+    monkeypatch.setenv("RUN_WORKER", "1")
+    with TestClient(api):
+        assert has_ended.wait(60)
+"""
+
+
+@on_sqlite
+def test_pytest_starts_no_worker_unless_asked_and_reports_its_failure(
+    database: Engine, pytester: pytest.Pytester, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("PYTEST_DISABLE_PLUGIN_AUTOLOAD", "1")
+    pytester.makepyfile(test_shop=FAILING_WORKER + APPLICATION_TESTS)
+    result = pytester.runpytest_subprocess("-k", "worker", "--tb=line")
+    result.assert_outcomes(passed=1, failed=1)
+    result.stdout.fnmatch_lines(["*ZeroDivisionError*", "FAILED *test_with_a_worker*"])
+
+
+def test_a_worker_that_fails_to_start_stops_the_server(
+    database: Engine, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setenv("RUN_WORKER", "1")
+    (tmp_path / "shop.py").write_text(FAILING_WORKER)
     command = [sys.executable, "-m", "uvicorn", "shop:api", "--port", "0"]
     done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
     assert done.returncode == -signal.SIGTERM
