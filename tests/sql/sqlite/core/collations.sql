@@ -1,6 +1,6 @@
 -- [name] keys from a column that ignores case compare byte by byte
 CREATE TABLE comments (email TEXT COLLATE NOCASE);
-CREATE TRIGGER digest AFTER INSERT ON comments BEGIN
+CREATE TEMP TRIGGER digest AFTER INSERT ON comments BEGIN
   INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('unique', '1', NEW.email);
   INSERT INTO alkstore_enqueue(queue, payload, serial_key) VALUES ('serial', '1', NEW.email);
   INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('once', NEW.email, '1');
