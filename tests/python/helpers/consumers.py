@@ -129,7 +129,7 @@ class ConsumerSpy:
 
     def waiting(self, consumers: int) -> bool:
         """Return True if exactly this many consumers are waiting with no wake-up pending."""
-        return sum(wakeup._pending.empty() for wakeup in list(self._wakeups)) == consumers
+        return len(self._wakeups) == consumers
 
     def all_subscribed(self) -> bool:
         """Return True once listeners have subscribed to every queue and sent initial wake-ups."""
@@ -146,8 +146,21 @@ class ConsumerSpy:
         waiting_wakeups = self._wakeups
 
         class WatchedWakeup(Wakeup):
+            def __init__(self) -> None:
+                super().__init__()
+                self._lock = threading.RLock()
+
+            def notify(self) -> None:
+                # From Python 3.13, SimpleQueue hands an item straight to the waiting thread, so an
+                # empty queue does not show that the thread will stay asleep.
+                with self._lock:
+                    waiting_wakeups.discard(self)
+                    super().notify()
+
             def wait(self, timeout_s: float | None = None) -> bool:
-                waiting_wakeups.add(self)
+                with self._lock:
+                    if self._pending.empty():
+                        waiting_wakeups.add(self)
                 try:
                     return super().wait(timeout_s)
                 finally:
