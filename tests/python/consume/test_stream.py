@@ -27,7 +27,13 @@ from alkstore import (
     Stream,
 )
 from alkstore.consume import stream as stream_consumer
-from tests.python.helpers.consumers import ConsumerSpy, StreamConsumerThread, until_idle
+from tests.python.helpers.consumers import (
+    Consumer,
+    ConsumerSpy,
+    StreamConsumerThread,
+    ignore_other_transactions,
+    until_idle,
+)
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
@@ -166,18 +172,20 @@ def test_jobs_in_a_queue_of_the_same_name_do_not_wake_the_consumer(
     monkeypatch.setattr(
         stream_consumer.StreamConsumer, "_read", lambda self: reads.append(1) or read(self)
     )
-    with StreamConsumerThread(orders) as follower:
-        orders.publish(0)
-        follower.expect(0)
+    ignore_other_transactions(monkeypatch)
+    queue = store.queue("orders")
+    with StreamConsumerThread(orders):
         # SQLite's notifier wakes the consumer once more when it first sees where the stream ends.
         until(lambda: getattr(store._engine.notifier, "_last_offsets", True))
         until_idle(seen, target)
-        reads.clear()
-        store.queue("orders").enqueue(1)
-        orders.publish(1)
-        follower.expect(0, 1)
-        until_idle(seen, target)
-        assert len(reads) <= 2 + (target.startswith("postgresql:"))
+        # The job's arrival here shows that its notification has been dispatched.
+        with Consumer(queue) as worker:
+            until_idle(seen, target, 2)
+            reads.clear()
+            queue.enqueue(1)
+            worker.expect(1)
+            until_idle(seen, target, 2)
+            assert reads == []
 
 
 def test_polling_finds_an_event_whose_notification_was_lost(
