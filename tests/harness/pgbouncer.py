@@ -2,7 +2,7 @@
 
 The pool uses its server connections round-robin, so a test fails promptly if a client relies on
 session state or leaks it to another client. With `round_robin=False`, the pool reuses the
-most recently used connection.
+most recently used connection. With `password`, clients must log in as postgres with that password.
 """
 
 from __future__ import annotations
@@ -26,8 +26,10 @@ CONFIGURATION = """\
 listen_addr = 127.0.0.1
 listen_port = {port}
 unix_socket_dir =
-auth_type = any
+auth_type = {auth_type}
+auth_file = {folder}/users
 admin_users = postgres
+ignore_startup_parameters = {ignored_parameter}
 pool_mode = {pool_mode}
 default_pool_size = {pool_size}
 min_pool_size = 4
@@ -58,10 +60,14 @@ class PgBouncer:
         *,
         round_robin: bool = True,
         pool_size: int | None = None,
+        password: str | None = None,
+        ignored_parameter: str = "",
     ) -> None:
         self.server_port = server_port
         self.pool_mode = pool_mode
         self.round_robin = round_robin
+        self.password = password
+        self.ignored_parameter = ignored_parameter
         # In session mode, each client holds a server connection until it disconnects.
         self.pool_size = pool_size or (20 if pool_mode == "session" else 4)
 
@@ -81,7 +87,12 @@ class PgBouncer:
             pool_size=self.pool_size,
             round_robin=self.round_robin,
             folder=self._folder,
+            ignored_parameter=self.ignored_parameter,
+            auth_type="scram-sha-256" if self.password else "any",
         )
+        users = self._folder / "users"
+        users.write_text(f'"postgres" "{self.password or ""}"\n')
+        users.chmod(0o644)
         if supports_prepared_statements():
             text += PREPARED
         ini = self._folder / "pgbouncer.ini"

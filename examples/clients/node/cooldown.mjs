@@ -38,7 +38,7 @@ export class Cooldown {
     this.#isReported = true;
     console.error(
       `queue ${this.queue}: claiming less often, because a claim read ${dead_rows} dead rows. ` +
-        "Look for a dump or a long transaction with `alkstore doctor`.",
+        "Look for a dump or a long transaction with SELECT * FROM alkstore.doctor.",
     );
   }
 
