@@ -187,10 +187,14 @@ def driver(request, monkeypatch):
 
 def test_driver(driver, alkstore_url):
     psycopg.connect(alkstore_url).close()
-    if driver in ("psycopg", "psycopg2"):
-        assert create_engine(alkstore_url).dialect.driver == driver
+    engine = create_engine(alkstore_url)
+    engine.connect().close()
+    engine.dispose()
+    assert engine.driver == (driver if driver in ("psycopg", "psycopg2") else DEFAULT.driver)
     if driver in ("psycopg", "asyncpg"):
-        assert create_async_engine(alkstore_url).dialect.driver == driver
+        assert create_async_engine(alkstore_url).driver == driver
+    elif DEFAULT.driver == "psycopg":  # before SQLAlchemy 2.1, the default driver is not async
+        assert create_async_engine(alkstore_url).driver == "psycopg"
 """
 
 

@@ -69,6 +69,15 @@ def test_enqueued_reads_in_the_tasks_transaction(engine, target, confirm):
         assert (enqueued(task), enqueued(confirm)) == (BOTH, COMMITTED)
 
 
+def test_enqueued_returns_a_plain_list_also_outside_the_scope_of_a_session(confirm):
+    def outside_a_request():
+        raise RuntimeError("Working outside of application context.")
+
+    session = scoped_session(sessionmaker(), scopefunc=outside_a_request)
+    for calls in (enqueued(confirm), enqueued(confirm.using(tx=session))):
+        assert (type(calls), calls) == (list, COMMITTED)
+
+
 def test_enqueued_accepts_a_store_transaction_during_and_after_its_block(engine_app, confirm):
     with engine_app.store.transaction() as tx:
         confirm.using(tx=tx).enqueue(2)
