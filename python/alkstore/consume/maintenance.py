@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import sys
 import threading
 import time
 from collections import Counter, deque
@@ -84,6 +85,8 @@ class Maintenance:
     def __exit__(self, *error: object) -> None:
         self._stopping = True
         self._wakeup.notify()
+        if sys.is_finalizing():  # the thread can no longer run
+            return
         # The garbage collector may close a consume() generator in the maintenance thread itself,
         # and a thread cannot join itself.
         with suppress(RuntimeError):

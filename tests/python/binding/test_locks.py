@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import asyncio
 import logging
 import threading
 import time
@@ -230,3 +231,34 @@ def test_a_failed_release_is_logged_and_leaves_the_lock_to_expire(
         assert [record.levelno for record in caplog.records] == [logging.WARNING]
         assert "could not release the lock" in caplog.messages[0]
         assert store.acquire_lock("l", "other", 60) is False
+
+
+def test_a_lock_as_a_decorator_is_held_during_every_call(store: Store, engine: str) -> None:
+    @store.lock("l", 60)
+    def holders() -> list[str]:
+        return owners(store, engine)
+
+    [first], [second] = holders(), holders()
+    assert first != second
+    assert owners(store, engine) == []
+
+
+def test_an_async_lock_decorates_a_coroutine_function_and_checks_its_arguments_at_once(
+    installed_target: str,
+) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(installed_target) as store:
+
+            @store.lock("l", 60)
+            async def is_free() -> bool:
+                return await store.acquire_lock("l", "another", 60)
+
+            assert [await is_free(), await is_free()] == [False, False]
+            assert await store.acquire_lock("l", "another", 60)
+            for each in (store, store._sync_store):
+                with pytest.raises(alkstore.InvalidName):
+                    each.lock(7, 60)
+                with pytest.raises(alkstore.InvalidOption):
+                    each.lock("l", "a minute")
+
+    asyncio.run(main())

@@ -63,8 +63,10 @@ class AsyncStoreAdapter(StoreCalls):
         else:
             self._wait_for(context.__aexit__(None, None, None))
 
-    def _context(self, block: Any) -> Any:
-        return self._entered(self._awaited._context(block))
+    @contextmanager
+    def _context(self, new_block: Any) -> Iterator[Any]:
+        with self._entered(self._awaited._context(new_block)) as value:
+            yield value
 
     @contextmanager
     def transaction(self) -> Iterator[Any]:
