@@ -31,3 +31,5 @@ class Observer(Protocol):
 current_handler: ContextVar[tuple[Observer, Any] | None] = ContextVar(
     "alkstore.current_handler", default=None
 )
+# True while the Django integration looks after the connections, which a worker otherwise checks.
+in_django_task = ContextVar("alkstore.in_django_task", default=False)

@@ -1,4 +1,4 @@
-"""An App whose jobs each lose their Django connection. test_inline_backend.py runs it."""
+"""Tasks and plain handlers that each lose their Django connection, for test_inline_backend.py."""
 
 import os
 
@@ -9,7 +9,7 @@ from django.conf import settings
 from django.db import connection, transaction
 from psycopg.conninfo import conninfo_to_dict
 
-from alkstore import Fail
+from alkstore import Fail, Worker
 from alkstore.tasks import App
 from alkstore.testing import drain
 
@@ -52,8 +52,20 @@ def hook(dead):
 
 query = app.task(backend_pid)
 
+
+def handle(job):
+    lose.__wrapped__()
+
+
+async def handle_async(job):
+    await sync_to_async(handle)(job)
+
+
 if __name__ == "__main__":
     for processes in (None, 1):
+        for handler in (handle, handle_async):  # first, because the check is installed only once
+            app.store.queue("plain", max_attempts=1).enqueue_batch([1, 2])
+            Worker(app.store, {"plain": handler}, burst=True, processes=processes).run()
         for task in (lose, lose_async, die) * 2:
             task.enqueue()
         app.worker(burst=True, processes=processes).run()

@@ -35,13 +35,10 @@ class StrandedSchedules:
             return
         groups = [group for group, _ in counts.most_common() if group not in self._reported]
         self._reported = set(counts)
-        for group in groups[:_MOST_MESSAGES]:
-            log.warning(
-                "%d schedule(s) of task %r %s. The first is %s",
-                counts[group],
-                *group,
-                examples[group],
-            )
+        for task, problem in groups[:_MOST_MESSAGES]:
+            # Only the commands in a template are adapted to manage.py.
+            text = f"%d schedule(s) of task %r {problem.replace('%', '%%')}. The first is %s"
+            log.warning(text, counts[task, problem], task, examples[task, problem])
         if others := sorted({task for task, _ in groups[_MOST_MESSAGES:]}):
             log.warning("more schedules need repair_schedules(), those of the tasks %r", others)
 

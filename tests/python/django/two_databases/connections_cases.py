@@ -8,7 +8,7 @@ from importlib.util import find_spec
 from pathlib import Path
 from threading import Thread
 from unittest import skipUnless
-from unittest.mock import patch
+from unittest.mock import Mock, patch
 
 import django
 import psycopg
@@ -20,8 +20,10 @@ import alkstore
 from alkstore.django import connections as connections_module
 from alkstore.django.database import fresh_connections, target
 from alkstore.engines.retries import LogThrottle
+from alkstore.observer import current_handler
 from alkstore.ops.connections import connect_views
 from alkstore.testing import enqueued
+from alkstore.worker.orm import check_django_connections
 
 from .handlers import record_login
 from .models import Note
@@ -170,6 +172,42 @@ class Server(TransactionTestCase):
                 self.disconnect_all()
                 with fresh_connections():
                     assert Note.objects.using("same").count() == 0
+
+    @skipUnless(find_spec("psycopg_pool"), "psycopg_pool is not installed")
+    @skipUnless(django.VERSION >= (6, 1), "earlier versions refuse this option")
+    def test_the_projects_own_pool_check_runs(self):
+        pooled, check = connections["same"], Mock()
+        pooled.close()
+        options = {"CONN_MAX_AGE": 0, "OPTIONS": {"pool": {"check": check}}}
+        with patch.dict(pooled.settings_dict, options), ExitStack() as cleanup:
+            cleanup.callback(pooled.close_pool)
+            with fresh_connections():
+                assert Note.objects.using("same").count() == 0
+                check.assert_called_once_with(pooled.connection)
+
+    def test_the_workers_check_of_plain_handlers_adds_no_query_to_a_task(self):
+        check_django_connections()
+        notes.count()
+        self.addCleanup(current_handler.reset, current_handler.set((Mock(), Mock())))
+        with patch.object(connection, "is_usable", wraps=connection.is_usable) as check:
+            connections_module._next_check_at.clear()
+            with fresh_connections():
+                notes.count()
+        assert check.call_count == 1
+
+    def test_a_failed_cleanup_does_not_hide_a_renamed_attribute(self):
+        def without_the_attribute(target, **values):
+            if "closed_in_transaction" in values:
+                raise ImproperlyConfigured("renamed")
+
+        self.addCleanup(connection.close)
+        with (
+            patch.object(connections_module, "overwrite", without_the_attribute),
+            self.assertLogs("alkstore"),
+            self.assertRaisesRegex(ImproperlyConfigured, "renamed"),
+            fresh_connections(),
+        ):
+            connection.cursor().execute("BEGIN")
 
     def test_a_task_waits_until_it_can_connect(self):
         for login, reason in (("sealed", "RuntimeError at "), ("nobody", '"nobody"')):
