@@ -1,6 +1,6 @@
 """Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
 
-    python -m bench command --engine postgres    # up to two minutes for each engine
+    python -m bench command --engine postgres    # about five minutes for each engine
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
 Each worker is a real process that drains a backlog of tasks and logs to a file.
@@ -23,6 +23,7 @@ from bench.comparison import installation
 from bench.harness import options, report
 from bench.harness.databases import Database, process_cpu_s, stat, temporary_databases
 from bench.harness.rounds import Figures, interleave, ratio
+from bench.peers import ALKSTORE, DJANGO_BACKENDS
 from tests.harness import releases
 
 COMMAND = "alkstore worker bench.programs.command_app:app"
@@ -51,6 +52,7 @@ CASES = {
     "quiet": Case("`--log-level warning`", f"{COMMAND} --log-level warning", 15_000),
     "threads": Case("`--concurrency 10`", f"{COMMAND} --concurrency 10", 7000),
     "processes": Case("`--processes 1`", f"{COMMAND} --processes 1", 1500),
+    "failing": Case("10% of the tasks raise an exception", COMMAND, 7000, task="fail"),
     "5ms": Case("Tasks that wait for 5 ms", COMMAND, 400, task="wait"),
     "tenants": Case("100 tenants, limits and history", COMMAND, 600, tenants=100),
     "features": Case("The same with a result", COMMAND, 1000, tenants=100, task="result"),
@@ -74,13 +76,14 @@ def install(database: Database, release: str | None) -> None:
     """Create a template database, named after the release."""
     database.create(name := release or "installed")
     code = f"import alkstore; alkstore.install({database.url(name)!r})"
-    subprocess.run([sys.executable, "-c", code], env=environment_of(release), check=True)
+    subprocess.run([installation.PYTHON, "-c", code], env=environment_of(release), check=True)
 
 
 def fill(database: Database, case: Case, jobs: int, environment: dict[str, str]) -> None:
     database.create("command", template=case.release or "installed")
     program = ["bench.programs.command_fill", case.task, str(jobs), str(case.tenants)]
-    subprocess.run([sys.executable, "-m", *program], cwd=report.ROOT, env=environment, check=True)
+    command = [installation.PYTHON, "-m", *program]
+    subprocess.run(command, cwd=report.ROOT, env=environment, check=True)
     database.vacuum("command")
 
 
@@ -104,7 +107,7 @@ def measure(database: Database, scale: float, case: Case) -> Result:
         "BENCH_SHARED_LIMIT": str(case.shared_limit) if case.tenants else "",
     }
     fill(database, case, tasks + 2 * margin, environment)
-    command = [sys.executable, "-m", *case.command.split()]
+    command = [installation.PYTHON, "-m", *case.command.split()]
     with (
         TemporaryFile("w+") as log,
         subprocess.Popen(
@@ -154,7 +157,7 @@ def against(release: str, database: Database, names: list[str], scale: float, ro
 
 
 def main() -> None:
-    parser = options.parser(__doc__, rounds=3, engine=True)
+    parser = options.parser(__doc__, rounds=7, engine=True, python=True)
     parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows")
     parser.add_argument(
         "--scale", type=options.positive(float), default=1, help="multiplies the backlog (1)"
@@ -163,7 +166,10 @@ def main() -> None:
     args = parser.parse_args()
     names = args.only or list(CASES)
     header, rows = [""], {CASES[name]: [CASES[name].title] for name in names}
-    with temporary_databases(args.engine) as databases:
+    installation.create_environment(args.python)
+    for peer in (ALKSTORE, DJANGO_BACKENDS[0]):
+        installation.install(peer)
+    with temporary_databases(args.engine, installation.PYTHON) as databases:
         for database in databases:
             install(database, None)
             if args.against:
@@ -175,7 +181,8 @@ def main() -> None:
                 row += cells(results[case])
     if not args.against:
         table = report.table(header, rows.values())
-        text = f"{table}\n\nMedians and ranges of {args.rounds} rounds; {report.conditions()}."
+        conditions = report.conditions(installation.PYTHON)
+        text = f"{table}\n\nMedians and ranges of {args.rounds} rounds; {conditions}."
         print(text)
         report.publish(
             "command",

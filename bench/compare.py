@@ -1,6 +1,6 @@
 """Compares alkstore with other job queues on this machine.
 
-    python -m bench compare                     # half an hour
+    python -m bench compare                     # 40 minutes
     python -m bench compare --minutes 3 pgmq    # only alkstore and pgmq
     python -m bench compare --quick             # a smoke test
     python -m bench compare graphile-worker --engine postgres --only throughput --only retries
@@ -8,10 +8,11 @@
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
-The contestants take turns at each exercise. After three rounds, or ten of throughput, only alkstore
-and its close rivals continue, for as many rounds as there is time. The results are saved after
-every round. A run with all peers completes the ten rounds even if time runs out, and also writes
-its results into docs/performance.md and bench/README.md.
+The contestants take turns at each exercise. After three rounds, only alkstore and its best rivals
+continue: up to seven rounds for the figures of docs/performance.md, and then for as long as there
+is time if a rival is close. Throughput gets ten rounds of all. The results are saved after every
+round. A run with all peers completes those seven and ten rounds even if time runs out, and also
+writes its results into docs/performance.md and bench/README.md.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -29,7 +30,7 @@ from bench import enqueue_batch
 from bench.comparison import installation, page, rivals
 from bench.comparison.chart import chart
 from bench.comparison.contestant import EXERCISES, Contestant, Exercise, Size
-from bench.comparison.metrics import CLAIMED, MEMORY, Metric, Results
+from bench.comparison.metrics import CLAIMED, HEADLINES, MEMORY, Metric, Results
 from bench.comparison.redis import temporary_redis
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
@@ -39,6 +40,7 @@ from bench.peers import PEERS, Peer
 FULL = Size(seconds=1, jobs=50_000, large_backlog=1_000_000, wake_ups=7)
 QUICK = Size(seconds=0.2, jobs=10_000, large_backlog=10_000, wake_ups=1)
 ROUNDS_OF_ALL = 3
+HEADLINE_ROUNDS = 7  # three samples of a second cannot support a published ratio
 THROUGHPUT_ROUNDS = 10  # the README quotes it, and single ratios vary from 0.6 to 1.5
 STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
 
@@ -102,10 +104,12 @@ class Comparison:
             if note not in self._notes:
                 self._notes.append(note)
 
-    def run_round(self, number: int, only: Exercise | None = None) -> None:
+    def run_round(self, number: int, only_required: bool = False) -> None:
         for database in self._databases.values():
             database.checkpoint()  # so that none starts during the round
-        for exercise in [only] if only else self._exercises:
+        for exercise in self._exercises:
+            if only_required and number >= self._required_rounds(exercise):
+                continue
             report.progress(f"round {number + 1}: {exercise.__name__}")
             for contestant in in_order(self._entrants(exercise, number), number):
                 peer = contestant.peer
@@ -119,6 +123,11 @@ class Comparison:
         """True if the round with this number would measure nothing."""
         return not any(self._entrants(exercise, number) for exercise in self._exercises)
 
+    def _required_rounds(self, exercise: Exercise) -> int:
+        if exercise is Contestant.throughput:
+            return THROUGHPUT_ROUNDS
+        return HEADLINE_ROUNDS if self._metrics[exercise] & {*HEADLINES} - STEADY else ROUNDS_OF_ALL
+
     def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
         measured = [
             (metric, results.get(metric, {}))
@@ -129,6 +138,9 @@ class Comparison:
             # The best rivals so far continue even if they are slow, because the ratios use them.
             peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
             peers |= {each.peer for each in self._contestants if each.takes_part(exercise, number)}
+        elif number < self._required_rounds(exercise):
+            peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
+            peers |= {peer for _, each in measured for peer in each if peer.package == "alkstore"}
         else:
             peers = {peer for each in measured for peer in rivals.undecided(*each)}
         return [each for each in self._contestants if each.peer in peers]
@@ -153,7 +165,7 @@ class Comparison:
 
 def main() -> None:
     known = sorted({peer.package for peer in PEERS})
-    parser = options.parser(__doc__, engine=True)
+    parser = options.parser(__doc__, engine=True, python=True)
     parser.add_argument("packages", nargs="*", help="compare alkstore with only these")
     parser.add_argument(
         "--minutes", type=float, default=25, help="start no round that would end later (25)"
@@ -176,7 +188,8 @@ def main() -> None:
 
     deadline = time.monotonic() + 60 * args.minutes
     report.progress("installing and preparing the peers")
-    with temporary_databases(args.engine) as databases, ExitStack() as cleanup:
+    installation.create_environment(args.python)
+    with temporary_databases(args.engine, installation.PYTHON) as databases, ExitStack() as cleanup:
         packages = {"alkstore", *(args.packages or known)}
         comparison = Comparison(
             databases, packages, QUICK if args.quick else FULL, exercises, cleanup
@@ -192,6 +205,6 @@ def main() -> None:
                 break
         if complete:
             for number in range(rounds, THROUGHPUT_ROUNDS):
-                comparison.run_round(number, only=Contestant.throughput)
+                comparison.run_round(number, only_required=True)
                 text = comparison.publish(to_page=True)
     print(text)

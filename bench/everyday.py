@@ -1,6 +1,6 @@
 """Compares CPU time and latency with other job queues, for workers that mostly wait for jobs.
 
-    python -m bench everyday                            # half an hour; part of `make compare`
+    python -m bench everyday                            # 70 minutes; part of `make compare`
     python -m bench everyday steady fan-out --rounds 1  # only these sections
     python -m bench everyday --publish                  # write the saved results into the pages
     python -m bench everyday --quick                    # a smoke test, which saves no section
@@ -158,7 +158,7 @@ class Runner:
 def own_database(peer: Peer, stack: ExitStack) -> Database:
     """Give each peer a server, so that all of the server's CPU time is that peer's."""
     if peer.engine == "SQLite":
-        return Sqlite(Path(stack.enter_context(TemporaryDirectory())))
+        return Sqlite(Path(stack.enter_context(TemporaryDirectory())), installation.PYTHON)
     settings = SETTINGS | {"autovacuum_naptime": "1d"}  # it would fall into only some samples
     return Postgres(stack.enter_context(Server(durable=True, settings=settings)))
 
@@ -237,6 +237,7 @@ def measure(
     """Yield the tables so far after every round."""
     report.progress("installing and preparing the peers")
     versions = {peer.package: installation.install(peer) for peer in peers}
+    measured_on = installation.conditions()
     tables: dict[str, Table] = {}  # by their file names
     with ExitStack() as stack:
         databases = {peer: own_database(peer, stack) for peer in peers}
@@ -245,7 +246,7 @@ def measure(
             section = SECTIONS[name]
             for number, by_peer in enumerate(runner.rounds(section, 1 if quick else rounds)):
                 for peer, values in by_peer.items():
-                    new = Table(section.title, databases[peer].title, report.conditions(), {}, {})
+                    new = Table(section.title, databases[peer].title, measured_on, {}, {})
                     table = tables.setdefault(file_name(name, peer.engine), new)
                     table.versions[peer.package] = versions[peer.package]
                     for metric, value in values.items():
@@ -257,7 +258,7 @@ def measure(
 
 
 def main() -> None:
-    parser = options.parser(__doc__, rounds=3, engine=True)
+    parser = options.parser(__doc__, rounds=7, engine=True, python=True)
     parser.add_argument("sections", nargs="*", help=f"{', '.join(SECTIONS)} (all)")
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
     parser.add_argument("--publish", action="store_true", help="only publish the saved results")
@@ -279,6 +280,7 @@ def main() -> None:
     ]
     if not peers:
         parser.error(f"{names[0]} does not run on {args.engine}")
+    installation.create_environment(args.python)
     for tables in measure(names, peers, args.rounds, quick=args.quick):
         publish(tables, to_page=complete)
     print(summary(tables), details(tables), sep="\n\n")

@@ -36,10 +36,11 @@ def jobs_per_second(database: Database, case: tuple[str, int, int, float]) -> fl
 
 
 def main() -> None:
-    parser = options.parser(__doc__, rounds=3, engine=True)
+    parser = options.parser(__doc__, rounds=3, engine=True, python=True)
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
     args = parser.parse_args()
     rounds, cpu_jobs, empty_jobs = (1, 10, 1000) if args.quick else (args.rounds, 80, 10_000)
+    installation.create_environment(args.python)
     for peer in (ALKSTORE, HUEY):
         installation.install(peer)
     cases = [
@@ -49,9 +50,10 @@ def main() -> None:
         ("huey", 2, empty_jobs, 0.0),
     ]
     rows = []
-    with temporary_databases(args.engine) as databases:
+    with temporary_databases(args.engine, installation.PYTHON) as databases:
         for database in databases:
             rates = interleave(cases, partial(jobs_per_second, database), rounds)
             one, two, empty, huey = rates.values()
             rows.append([database.title, ratio(two, one), ratio(empty, huey)])
     print(report.table(["", "CPU-bound jobs, two processes to one", "empty jobs, to Huey"], rows))
+    print(f"\n{report.conditions(installation.PYTHON)}.")

@@ -104,9 +104,10 @@ def percentile_ms(counts: Histogram, share: float) -> float:
 
 def measure(peer: Peer, load: Load) -> Result:
     """An error ends the run, and the result covers the time until then."""
-    result = Result(peer.name, report.conditions(), 0, [], [])
+    result = Result(peer.name, installation.conditions(), 0, [], [])
     try:
         result.title += f" {installation.install(peer)}"
+        result.conditions = installation.conditions()  # the peer may have installed Node.js
         with Server(durable=True) as server:
             database = Postgres(server)
             result.conditions += f", {database.title}"
@@ -165,7 +166,7 @@ def markdown(results: list[Result], load: Load) -> str:
 
 
 def main() -> None:
-    parser = options.parser(__doc__)
+    parser = options.parser(__doc__, python=True)
     parser.add_argument("contestants", nargs="*", help=f"any of: {', '.join(CONTESTANTS)} (all)")
     parser.add_argument("--rate", type=options.positive(int), default=5000, help="jobs/s (5000)")
     parser.add_argument("--minutes", type=options.positive(float), default=10, help="each (10)")
@@ -176,6 +177,7 @@ def main() -> None:
         parser.error(f"unknown contestant {unknown[0]!r}; choose from {', '.join(CONTESTANTS)}")
     load = Load(args.rate, 3 if args.quick else math.ceil(60 * args.minutes), args.workers)
 
+    installation.create_environment(args.python)
     files = [report.RESULTS / load.file(name) for name in CONTESTANTS]
     for name in args.contestants or CONTESTANTS:
         report.save(load.file(name), json.dumps(vars(measure(CONTESTANTS[name], load))))

@@ -5,9 +5,10 @@ from __future__ import annotations
 import inspect
 
 import alkstore
+from bench.comparison.installation import conditions
 from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, HEADLINES, RANKED, Metric, Results
 from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
-from bench.harness.report import conditions, short, table
+from bench.harness.report import short, table
 from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
 

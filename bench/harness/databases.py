@@ -5,6 +5,7 @@ from __future__ import annotations
 import os
 import shutil
 import sqlite3
+import sys
 import time
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, ExitStack, closing, contextmanager, suppress
@@ -14,6 +15,7 @@ from typing import Any
 
 import psycopg
 
+from bench.harness.interpreters import describe
 from tests.harness.server import Server
 
 ENGINES = ("postgres", "sqlite")
@@ -72,10 +74,11 @@ class Sqlite:
 
     engine = "SQLite"
     COLUMNS = "SELECT name FROM pragma_table_info('{}') WHERE cid > 0"
-    title = f"SQLite {sqlite3.sqlite_version}"
 
-    def __init__(self, folder: Path) -> None:
+    def __init__(self, folder: Path, python: str | Path = sys.executable) -> None:
+        """`python` runs the measured programs, and can have another SQLite than this process."""
         self._folder = folder
+        self.title = f"SQLite {describe(python).sqlite_version}"
 
     def url(self, name: str) -> str:
         return str(self._folder / name)
@@ -105,14 +108,16 @@ Database = Postgres | Sqlite
 
 
 @contextmanager
-def temporary_databases(engine: str | None = None) -> Iterator[list[Database]]:
+def temporary_databases(
+    engine: str | None = None, python: str | Path = sys.executable
+) -> Iterator[list[Database]]:
     """Yield both engines, or only the given one. PostgreSQL flushes every commit to disk."""
     with ExitStack() as stack:
         databases: list[Database] = []
         if engine != "sqlite":
             databases.append(Postgres(stack.enter_context(Server(durable=True, settings=SETTINGS))))
         if engine != "postgres":
-            databases.append(Sqlite(Path(stack.enter_context(TemporaryDirectory()))))
+            databases.append(Sqlite(Path(stack.enter_context(TemporaryDirectory())), python))
         yield databases
 
 

@@ -9,9 +9,13 @@ from bench.harness.databases import ENGINES
 
 
 def parser(
-    description: str | None, *, rounds: int | None = None, engine: bool = False
+    description: str | None,
+    *,
+    rounds: int | None = None,
+    engine: bool = False,
+    python: bool = False,
 ) -> argparse.ArgumentParser:
-    """Return a parser, with `--rounds` if it has a default and `--engine` if requested."""
+    """Return a parser, with `--rounds` if it has a default and the others if requested."""
     result = argparse.ArgumentParser(
         description=description, formatter_class=argparse.RawDescriptionHelpFormatter
     )
@@ -19,6 +23,10 @@ def parser(
         result.add_argument("--rounds", type=positive(int), default=rounds, help=f"({rounds})")
     if engine:
         result.add_argument("--engine", choices=ENGINES, help="only this engine")
+    if python:
+        result.add_argument(
+            "--python", help="the interpreter of all Python contestants (one with PGO and LTO)"
+        )
     return result
 
 

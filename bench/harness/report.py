@@ -11,6 +11,8 @@ from collections.abc import Iterable, Sequence
 from datetime import date
 from pathlib import Path
 
+from bench.harness.interpreters import describe
+
 ROOT = Path(__file__).resolve().parents[2]
 SUMMARY = ROOT / "docs" / "performance.md"
 DETAILS = ROOT / "bench" / "README.md"
@@ -30,13 +32,13 @@ def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
     return "\n".join([first.replace("|  |", "| |"), "|---|" + "--:|" * (len(header) - 1), *rest])
 
 
-def conditions() -> str:
-    """Return the date and the hardware."""
+def conditions(python: str | Path = sys.executable) -> str:
+    """Return the date, the hardware and the interpreter of the measured programs."""
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30
     cores = f"{os.cpu_count()} cores of {model[1] if model else platform.machine()}"
     system = f"{platform.system()} {platform.release().split('-')[0]}"
-    return f"{date.today():%-d %B %Y}, {cores}, {memory:.0f} GB, {system}"
+    return f"{date.today():%-d %B %Y}, {cores}, {memory:.0f} GB, {system}, {describe(python)}"
 
 
 def save(file: str, text: str) -> None:

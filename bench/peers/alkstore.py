@@ -12,7 +12,7 @@ OPTIONS = {"synchronous": "normal"}
 
 
 def producer(url, name):
-    queue = alkstore.open(url, **OPTIONS).queue(name)
+    queue = alkstore.open(url, **OPTIONS).queue(name, backoff_base_s=RETRY_DELAY_S)
     return (
         lambda at: queue.enqueue({"at": at}),
         lambda jobs, payload=PAYLOAD: queue.enqueue_batch([payload] * jobs),
@@ -21,8 +21,7 @@ def producer(url, name):
 
 def work(url, handle):
     def handler(job):
-        if handle(job.payload["at"]):
-            raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
+        handle(job.payload["at"])
 
     async def waiting(job):
         await asyncio.sleep(WAIT_S)

@@ -14,8 +14,7 @@ def create_app(url, queue, handle=None):
     app = App(url, name="bench", synchronous="normal")
 
     def job(at: float) -> None:
-        if handle(at):
-            raise alkstore.Retry("later", delay_s=RETRY_DELAY_S)
+        handle(at)
 
     async def waiting(at: float) -> None:
         await asyncio.sleep(WAIT_S)
@@ -32,7 +31,8 @@ def create_app(url, queue, handle=None):
 
     slow = blocking if WORKLOAD == "threads" else waiting
     plain = timed if DEFAULTS else job
-    return app, app.task(name="job", queue=queue)(slow if WAIT_S else plain)
+    declare = app.task(name="job", queue=queue, backoff_base_s=RETRY_DELAY_S)
+    return app, declare(slow if WAIT_S else plain)
 
 
 def producer(url, queue):

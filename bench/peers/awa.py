@@ -5,7 +5,7 @@ from dataclasses import make_dataclass
 
 import awa
 
-from .protocol import HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import HANDLERS, QUEUES, WAIT_S, serve
 
 # awa binds each job type to one queue.
 JOB_TYPES = {queue: make_dataclass(f"Job{n}", [("at", float)]) for n, queue in enumerate(QUEUES)}
@@ -31,7 +31,7 @@ async def work(url, handle):
     async def job(job):
         if WAIT_S:
             await asyncio.sleep(WAIT_S)
-        return awa.RetryAfter(RETRY_DELAY_S) if handle(job.args.at) else None
+        handle(job.args.at)
 
     for queue in QUEUES:
         client.task(JOB_TYPES[queue], queue=queue)(job)

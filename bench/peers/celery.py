@@ -11,12 +11,13 @@ def create_app(url, queue=QUEUES[0], handle=None):
     app = Celery(broker=url)
     app.conf.update(task_acks_late=True, task_ignore_result=True, worker_redirect_stdouts=False)
 
-    @app.task(name="job", queue=queue, bind=True, shared=False)
-    def job(task, at):
+    retries = {"autoretry_for": (RuntimeError,), "default_retry_delay": RETRY_DELAY_S}
+
+    @app.task(name="job", queue=queue, shared=False, **retries)
+    def job(at):
         if WAIT_S:
             time.sleep(WAIT_S)
-        if handle(at):
-            raise task.retry(countdown=RETRY_DELAY_S)
+        handle(at)
 
     return app, job
 

@@ -27,7 +27,7 @@ serve({
       },
     };
     const task = ({ at, number, seconds }) => {
-      if (handle(at, number)) throw new Error("later");
+      handle(at, number);
       if (seconds) return sleep(seconds);
     };
     const waiting = (payload) => sleep(WAIT_S).then(() => task(payload));

@@ -27,15 +27,15 @@ def create_huey(url, handle=None):
     def job(at):
         if WAIT_S:
             time.sleep(WAIT_S)
-        if handle(at):
-            raise huey.RetryTask(delay=RETRY_DELAY_S)
+        handle(at)
 
     def timed(at, number=None, seconds=0):
         handle(at, number)
         if seconds:
             time.sleep(seconds)
 
-    return queue, queue.task(name="job")(timed if DEFAULTS else job)
+    declare = queue.task(name="job", retries=1, retry_delay=RETRY_DELAY_S)
+    return queue, declare(timed if DEFAULTS else job)
 
 
 def producer(url, _queue):

@@ -16,8 +16,7 @@ class Job:
     async def process(self, job):
         if WAIT_S:
             await asyncio.sleep(WAIT_S)
-        if handlers[0](job.args["at"]):
-            raise RuntimeError("later")
+        handlers[0](job.args["at"])
 
 
 async def install(url):

@@ -26,7 +26,14 @@ serve({
     for (const queue of QUEUES) {
       await boss.work(queue, options, async (jobs) => {
         if (WAIT_S) await sleep(WAIT_S); // all jobs of the batch wait at the same time
-        const failed = jobs.filter((job) => handle(job.data.at)).map((job) => job.id);
+        const failed = []; // an error that left this function would fail the whole batch
+        for (const job of jobs) {
+          try {
+            handle(job.data.at);
+          } catch {
+            failed.push(job.id);
+          }
+        }
         if (failed.length) await boss.fail(queue, failed);
       });
     }

@@ -38,7 +38,11 @@ def work(url, handle):
             messages = queue.read_batch(name, vt=300, batch_size=100)
         done, failed = [], []
         for message in messages or []:
-            (failed if handle(message.message["at"]) else done).append(message.msg_id)
+            try:
+                handle(message.message["at"])
+                done.append(message.msg_id)
+            except RuntimeError:
+                failed.append(message.msg_id)
         if done:
             queue.delete_batch(name, done)
         if failed:

@@ -6,14 +6,15 @@ Entrypoints take the place of queues.
 import asyncio
 import json
 from datetime import timedelta
+from functools import partial
 
 import asyncpg
 import uvloop
 from pgqueuer import PgQueuer, Queries
+from pgqueuer.core.executors import DatabaseRetryEntrypointExecutor
 from pgqueuer.db import AsyncpgDriver
-from pgqueuer.errors import RetryRequested
 
-from .protocol import DEFAULTS, HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import DEFAULTS, HANDLERS, QUEUES, RETRY_DELAY_S, WAIT_S, WORKLOAD, serve
 
 
 async def driver(url):
@@ -46,8 +47,7 @@ async def work(url, handle):
     async def job(job):
         if WAIT_S:
             await asyncio.sleep(WAIT_S)
-        if handle(json.loads(job.payload)["at"]):
-            raise RetryRequested(timedelta(seconds=RETRY_DELAY_S))
+        handle(json.loads(job.payload)["at"])
 
     async def timed(job):
         payload = json.loads(job.payload)
@@ -55,8 +55,11 @@ async def work(url, handle):
         if seconds := payload.get("seconds"):
             await asyncio.sleep(seconds)
 
+    delay = timedelta(seconds=RETRY_DELAY_S)
+    retrying = partial(DatabaseRetryEntrypointExecutor, initial_delay=delay, max_delay=delay)
+    executor = retrying if WORKLOAD == "retries" else None  # the default one never retries
     for queue in QUEUES:
-        worker.entrypoint(queue)(timed if DEFAULTS else job)
+        worker.entrypoint(queue, executor_factory=executor)(timed if DEFAULTS else job)
     if DEFAULTS and not HANDLERS:
         await worker.run()
     else:  # a limit on the running jobs must be at least twice the batch size

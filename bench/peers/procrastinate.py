@@ -32,8 +32,7 @@ async def work(url, handle):
     async def job(at):
         if WAIT_S:
             await asyncio.sleep(WAIT_S)
-        if handle(at):
-            raise RuntimeError("later")
+        handle(at)
 
     await app.run_worker_async(
         concurrency=HANDLERS or 100, delete_jobs="successful", install_signal_handlers=False

@@ -26,7 +26,7 @@ async function serve({ install, producer, work }) {
   let one, many, each;
   const handle = (at, number) => {
     if (number !== undefined) starts.push([number, now()]);
-    return latencies.push(now() - at) % 10 === 0 && WORKLOAD === "retries";
+    if (latencies.push(now() - at) % 10 === 0 && WORKLOAD === "retries") throw new Error("later");
   };
   const requests = {
     ping: () => {},

@@ -8,7 +8,7 @@ A peer provides three functions, sync or async:
     work(url, handle)     runs a worker for QUEUES until the process is killed
 
 A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
-has the job retried later if that returns true. If `WAIT_S` is set, it first waits that long, and
+has the job retried later if that raises. If `WAIT_S` is set, it first waits that long, and
 the worker has `HANDLERS` handlers. Peers in the sustained run also accept `many(jobs, payload)`.
 
 Only the peers of `everyday.py` support the following workloads. In "threads", the handler is sync
@@ -144,13 +144,14 @@ class Requests:
                 self._starts.append((number, time.monotonic()))
             record(time.monotonic() - at)
 
-        def retry_every_tenth(at: float) -> bool:
+        def fail_every_tenth(at: float) -> None:
             record(time.monotonic() - at)
-            return next(counter) % 10 == 0
+            if next(counter) % 10 == 0:
+                raise RuntimeError("later")
 
         if WORKLOAD == "retries":
             logging.disable(logging.ERROR)  # some peers would write a traceback for each retry
-        arguments = URL, retry_every_tenth if WORKLOAD == "retries" else handle
+        arguments = URL, fail_every_tenth if WORKLOAD == "retries" else handle
         if inspect.iscoroutinefunction(self._work):
             self._worker = asyncio.create_task(self._work(*arguments))
         else:

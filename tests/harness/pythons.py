@@ -47,9 +47,11 @@ def environment(version: str, *packages: str) -> Path | None:
 
 
 def download(version: str) -> Path:
+    folder = ROOT / "build" / f"python-{version}"
+    if (folder / "bin/python").exists():
+        return folder / "bin/python"
     if not shutil.which("micromamba"):
         raise SystemExit(f"Python {version} was not found: install it, or micromamba, on PATH")
-    folder = ROOT / "build" / f"python-{version}"
     create = ["micromamba", "create", "--quiet", "--yes", "--prefix", str(folder)]
     packages = ["--override-channels", "--channel", "conda-forge", f"python={version}"]
     subprocess.run([*create, *packages], check=True, stdout=sys.stderr)

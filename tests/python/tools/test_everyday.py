@@ -35,6 +35,7 @@ WORKER_METRICS = {metrics.WORKER_CPU, metrics.LATENCY, metrics.P95_LATENCY}
 @pytest.fixture(autouse=True)
 def use_this_interpreter(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(installation, "PYTHON", Path(sys.executable))
+    monkeypatch.setattr(installation, "create_environment", lambda python: None)
 
 
 @pytest.fixture
@@ -127,6 +128,6 @@ def test_separately_measured_sections_are_published_together(
     run("--publish")
     assert report.SUMMARY.read_text().splitlines()[3:5] == [
         "| first | late jobs, % | 0 | huey: 5 | - | 1 |",
-        "| second | late jobs, % | 0 | huey: 5 | - | 3 |",
+        "| second | late jobs, % | 0 | huey: 5 | - | 7 |",
     ]
     assert "| huey 1.0 | 5<br>5 to 5 |" in report.DETAILS.read_text()
