@@ -1,4 +1,4 @@
--- Installs alkstore 0.29.0 on PostgreSQL, or upgrades an earlier version.
+-- Installs alkstore 0.30.0 on PostgreSQL, or upgrades an earlier version.
 DO E'
 DECLARE
   parts text[] := ARRAY[\x24alkstore_body\x24
@@ -19,7 +19,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO \x24\x24
 DECLARE
-  new_version text := ''0.29.0'';
+  new_version text := ''0.30.0'';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -1172,7 +1172,7 @@ END \x24\x24;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS \x24\x24 SELECT ''0.29.0'' \x24\x24;
+AS \x24\x24 SELECT ''0.30.0'' \x24\x24;
 COMMENT ON FUNCTION @alkstore@.version() IS
 ''Returns the version of the installed alkstore schema, as text.
 
@@ -13009,6 +13009,7 @@ GROUP BY r.base;
 -- share of attempts that fail.
 --
 -- - `sample` has at most 1,000 young and 1,000 older jobs of each base queue, because reading their tasks is slow.
+--   A payload is not parsed if the text "task" occurs only as its first key, or not at all. Of two such keys, the last one counts.
 -- - A job is young up to its fifth failure. Older jobs pile up for hours in a healthy queue, so they must neither crowd a bad deploy
 --   out of the sample, nor be compared with minutes of successes.
 -- - `tasks` sums up the sample. Messages often contain IDs, so the usual error is chosen by its first word.
@@ -13016,7 +13017,12 @@ GROUP BY r.base;
 CREATE OR REPLACE VIEW @alkstore@._doctor_failing AS
 WITH sample AS MATERIALIZED (
   SELECT
-    f.base, f.id, f.failures, f.total, coalesce(left(@alkstore@._task_name(j.payload), 200), '''') COLLATE "C" AS task,
+    f.base, f.id, f.failures, f.total,
+    left(coalesce(CASE
+      WHEN split_part(p.text, ''"task"'', 3) <> '''' THEN @alkstore@._task_name(j.payload)
+      WHEN strpos(p.text, ''"task"'') > 0 THEN
+        coalesce(substring(left(p.text, 300) FROM ''^[{] *"task": *"([A-Za-z0-9_./\x3a-]+)"''), @alkstore@._task_name(j.payload))
+    END, ''''), 200) COLLATE "C" AS task,
     split_part(left(j.retry_error, 100), chr(10), 1) AS error,
     -- One tenant can fill a sample although the others fail too.
     CASE WHEN f.total <= 1000 OR f.is_one_queue THEN substr(j.queue, length(f.base || ''/tenant='') + 1) END AS tenant
@@ -13031,7 +13037,10 @@ WITH sample AS MATERIALIZED (
         j.queue, j.id, j.attempts - j.released - (j.worker_id IS NOT NULL)::int AS failures
       FROM @alkstore@._job j WHERE j.attempts > j.released AND (j.retry_error IS NOT NULL OR NOT j.lapsed)) f
     WHERE f.failures > 0) f
-  JOIN @alkstore@._job j USING (id) WHERE f.place <= 1000
+  JOIN @alkstore@._job j USING (id),
+  -- OFFSET makes PostgreSQL decompress the payload only once.
+  LATERAL (SELECT j.payload::text COLLATE "C" AS text OFFSET 0) p
+  WHERE f.place <= 1000
 ),
 tasks AS MATERIALIZED (
   SELECT
@@ -13311,7 +13320,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.29.0'';
+COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.30.0'';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.

@@ -1,6 +1,6 @@
 -- The finding about failing jobs, and the count of retrying jobs.
 BEGIN;
-SELECT plan(15);
+SELECT plan(16);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -215,6 +215,17 @@ SELECT alkstore.retry(queue, job_id, attempt, 'down', 60) FROM alkstore.claim('q
 SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
   '1002 jobs are being retried: attempts fail with down');
 SELECT pg_temp.verdict('[doctor-failing] a tenant that fills the sample is not named if another fails too');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', payload) FROM generate_series(1, 10), unnest(ARRAY[
+  '{"task": "send", "args": []}', '{"args":[],"task":"send"}', '{"task":"bill","task":"send"}',
+  '{"task":"s\u0065nd"}', '{"kwargs":{"task":"bill"},"task":"send"}']::json[]) payload;
+SELECT alkstore.retry('q', job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT task, count(*) FROM alkstore.live_job_details GROUP BY 1 $$,
+  'send|50');
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '50 jobs are being retried: task send fails with down');
+SELECT pg_temp.verdict('[doctor-failing] the task is the same however the payload spells it');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -268,3 +268,12 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=b', 'w', 1);
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q/tenant=b', job_id, attempt, 'down', 60 FROM alkstore_claimed;
 SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
 --> 1002 jobs are being retried: attempts fail with down
+
+-- [doctor-failing] the task is the same however the payload spells it
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 15)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', column1 FROM n, (VALUES
+  ('{"task": "send", "args": []}'), ('{"args":[],"task":"send"}'), ('{"task":"s\u0065nd"}'), ('{"kwargs":{"task":"bill"},"task":"send"}'));
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 60 jobs are being retried: task send fails with down
