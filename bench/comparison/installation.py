@@ -37,7 +37,7 @@ def create_environment(python: str | None = None) -> None:
 
 
 def _preferred_python() -> str:
-    """Prefer a build with PGO and LTO, as most users have. pyenv's costs a worker 12 to 28% more."""
+    """Prefer a build with PGO and LTO, as most users have. Others cost a worker up to 28% more."""
     installed = [found for version in VERSIONS if (found := pythons.python(version))]
     if optimized := [each for each in installed if describe(each).is_optimized]:
         return optimized[0]
