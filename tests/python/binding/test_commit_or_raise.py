@@ -11,9 +11,7 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, TransactionAborted, Unavailable
-from tests.python.helpers.tiers import on_sqlite
-
-on_postgres = pytest.mark.parametrize("engine", ["postgres"])
+from tests.python.helpers.tiers import on_postgres, on_sqlite
 
 
 def run(store, body):

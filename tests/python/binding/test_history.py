@@ -1,4 +1,4 @@
-"""History, notices of dead jobs and changes to pending jobs. The rules are tested in tests/sql."""
+"""History and notices of dead jobs. The rules are tested in tests/sql."""
 
 from __future__ import annotations
 
@@ -46,31 +46,6 @@ def test_a_notice_describes_the_dead_job(store: Store, clock: Clock) -> None:
         "died_at": after(0).timestamp(),
     }
     assert queue.set_dead_notice(None)
-
-
-@pytest.mark.parametrize("kind", ["queue", "outbox"])
-def test_reschedule_changes_the_time_and_priority(store: Store, clock: Clock, kind: str) -> None:
-    jobs = getattr(store, kind)("q")
-    job_id = jobs.enqueue(1, delay_s=60)
-    for options, expected in (
-        ({"run_at": after(30)}, (after(30), 0)),
-        ({"priority": -2}, (after(30), -2)),
-        ({"delay_s": 0.5}, (after(1), -2)),
-    ):
-        assert jobs.reschedule(job_id, **options) is True
-        job = jobs.get_job(job_id)
-        assert (job.run_at, job.priority) == expected
-    assert jobs.reschedule(job_id + 1, delay_s=0) is False
-
-
-def test_replace_job_changes_the_payload_and_time(store: Store, clock: Clock) -> None:
-    queue = store.queue("q")
-    assert queue.replace_job("key", 0) is False
-    job_id = queue.enqueue(1, unique_key="key")
-    for payload in (None, "text", {"long": "x" * 3000}):
-        assert queue.replace_job("key", payload, delay_s=60, max_delay_s=20) is True
-        job = queue.get_job(job_id)
-        assert (job.payload, job.run_at) == (payload, after(20))
 
 
 def test_invalid_arguments_raise_the_matching_errors(store: Store) -> None:

@@ -21,13 +21,13 @@ from sqlalchemy.pool import NullPool
 import alkstore
 from alkstore import Unavailable
 from tests.harness.server import free_port
+from tests.python.helpers.tiers import on_postgres
 from tests.python.helpers.waiting import until
 
 TERMINATE = """
     SELECT pg_terminate_backend(pid, 60000) FROM pg_stat_activity
     WHERE datname = current_database() AND pid <> pg_backend_pid()"""
 
-on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 either_moment = pytest.mark.parametrize("during_the_call", [False, True])
 
 

@@ -7,6 +7,7 @@ import subprocess
 import sys
 import threading
 import time
+from typing import Any
 
 import pytest
 
@@ -151,3 +152,22 @@ def test_a_signal_that_is_delivered_to_another_thread_ends_a_wait() -> None:
     timer.join()
     end.set()
     other.join()
+
+
+def test_a_signal_during_handler_installation_sets_the_stop_token(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    install = signal.signal
+
+    def install_and_raise(number: int, handler: Any) -> Any:
+        before = install(number, handler)
+        if callable(handler):
+            signal.raise_signal(number)
+        return before
+
+    monkeypatch.setattr(signal, "signal", install_and_raise)
+    old = signal.getsignal(signal.SIGALRM)
+    try:
+        assert StopToken.on_signals(signal.SIGALRM).is_set()
+    finally:
+        install(signal.SIGALRM, old)

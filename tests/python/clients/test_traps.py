@@ -7,10 +7,8 @@ from random import Random
 import pytest
 
 from tests.python.helpers.languages import GUIDE, output, snippet
+from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute
-
-on_postgres = pytest.mark.parametrize("engine", ["postgres"])
-on_sqlite = pytest.mark.parametrize("engine", ["sqlite"])
 
 PRELUDE = """
 import Database from "better-sqlite3";

@@ -1,4 +1,4 @@
-"""Runs the example Django project: its tests, promises.py, and a worker end to end.
+"""Runs the example Django project: its tests, backend_cases.py, and a worker end to end.
 
 The tests use the installed Django, and also Django 6 if Python 3.12 is available.
 """
@@ -36,7 +36,7 @@ from tests.python.helpers.waiting import until
 
 def test_the_example_projects_tests_pass(manage: Manage) -> None:
     assert "\nOK" in run_cases(
-        manage("test", "--noinput", "-v2", "shop", "promises", "check_cases", "listing_cases")
+        manage("test", "--noinput", "-v2", "shop", "backend_cases", "check_cases", "listing_cases")
     )
 
 

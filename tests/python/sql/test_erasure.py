@@ -9,12 +9,12 @@ import psycopg
 import pytest
 
 from tests.python.helpers.erasure import dump, populate, search, step
+from tests.python.helpers.tiers import on_postgres
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 
 pytestmark = pytest.mark.slow
 
-on_postgres = pytest.mark.parametrize("engine", ["postgres"])
 ACME = "q/tenant=acme"
 # These hold only a position, or are empty between calls.
 NOT_POPULATED = ("_sweep_mark", "_deletion_scan", "_turn", "alkstore_enqueue")

@@ -7,7 +7,7 @@ from itertools import count
 import pytest
 
 import alkstore
-from alkstore import Busy, StopToken, Unavailable, Worker
+from alkstore import Busy, Retry, StopToken, Unavailable, Worker
 from alkstore.calls import batches
 from alkstore.consume import maintenance
 from tests.python.helpers.waiting import until
@@ -152,3 +152,26 @@ def test_delayed_jobs_behind_a_used_up_shared_rate_are_not_awaited(store, names)
     job_id = store.queue(names[-1]).enqueue("uses the rate")
     burst(store)
     assert is_gone(store.queue(names[-1]), job_id)
+
+
+def test_a_burst_also_runs_jobs_that_become_ready_during_it(store):
+    first, second, done = store.queue("first"), store.queue("second", backoff_base_s=0), []
+
+    def handle(job):
+        done.append(job.payload)
+        if job.payload == "parent":
+            first.enqueue("child")
+        elif job.payload == "flaky" and job.counted_attempt == 1:
+            raise Retry(delay_s=0)
+
+    second.enqueue_batch(["flaky", "parent"], serial_key="k")
+    delayed = first.enqueue("delayed", delay_s=1000)
+    paused = store.queue("paused")
+    paused.enqueue("paused")
+    paused.pause()
+    stop = alkstore.StopToken()
+    handlers = dict.fromkeys(["first", "second", "paused"], handle)
+    Worker(store, handlers, burst=True, poll_s=600, stop=stop).run()
+    assert done == ["flaky", "flaky", "parent", "child"]
+    assert not is_gone(first, delayed)
+    assert not stop.is_set()

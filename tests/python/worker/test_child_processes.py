@@ -19,6 +19,7 @@ from alkstore.worker.executors.processes.executor import ProcessExecutor
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers import process_handlers as handlers
 from tests.python.helpers.process_handlers import HANDLERS, is_alive, note, notes
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     is_gone,
@@ -31,8 +32,6 @@ from tests.python.helpers.workers import (
 )
 
 pytestmark = pytest.mark.slow
-
-sqlite_only = pytest.mark.parametrize("engine", ["sqlite"])
 
 
 @pytest.fixture(autouse=True)
@@ -74,7 +73,7 @@ def cost_no_attempt(job):
     return (job.state, job.attempts - job.released, job.retry_error) == ("pending", 0, None)
 
 
-@sqlite_only
+@on_sqlite
 def test_children_run_jobs_in_parallel_and_exit_cleanly(store, queue):
     ids = [add(queue, "wait") for _ in range(6)]
     with running(store, HANDLERS, processes=2, initializer=handlers.note_exit):
@@ -87,7 +86,7 @@ def test_children_run_jobs_in_parallel_and_exit_cleanly(store, queue):
     assert not any(map(is_alive, notes("pids")))
 
 
-@sqlite_only
+@on_sqlite
 def test_exceptions_become_outcomes_and_do_not_end_the_child(store, queue, caplog):
     names = ("succeed", "raise_error", "retry", "fail", "exit", "unknown", "succeed")
     _, error, retry, fail, exit, unknown, _ = [add(queue, name) for name in names]
@@ -106,7 +105,7 @@ def test_exceptions_become_outcomes_and_do_not_end_the_child(store, queue, caplo
     assert caplog.text.count("in raise_error") == 1
 
 
-@sqlite_only
+@on_sqlite
 def test_each_job_has_a_fresh_context_and_async_jobs_share_a_loop(store, queue):
     for name in ("switch_tenant", "switch_tenant_async") * 2:
         add(queue, name)
@@ -115,7 +114,7 @@ def test_each_job_has_a_fresh_context_and_async_jobs_share_a_loop(store, queue):
     assert notes("loops") == [1, 1]
 
 
-@sqlite_only
+@on_sqlite
 def test_a_job_cannot_break_the_event_loop_of_later_jobs(store, queue):
     exits = add(queue, "exit_in_subtask")
     names = ("close_current_loop", "run_own_loop", "close_current_loop", "stop_loop")
@@ -127,7 +126,7 @@ def test_a_job_cannot_break_the_event_loop_of_later_jobs(store, queue):
     assert notes("loops") == [1] * 5
 
 
-@sqlite_only
+@on_sqlite
 def test_each_child_runs_its_jobs_inside_the_lifespan(store, queue, caplog):
     for _ in range(3):
         add(queue, "switch_tenant_async")
@@ -144,7 +143,7 @@ def test_each_child_runs_its_jobs_inside_the_lifespan(store, queue, caplog):
     assert warnings(caplog) == []
 
 
-@sqlite_only
+@on_sqlite
 def test_a_lifespan_that_fails_to_start_ends_the_worker(store, queue):
     job_id = add(queue, "succeed")
     with pytest.raises(AlkstoreError, match="could not start: RuntimeError: no license"):
@@ -152,7 +151,7 @@ def test_a_lifespan_that_fails_to_start_ends_the_worker(store, queue):
     assert record(queue, job_id).attempts == 0
 
 
-@sqlite_only
+@on_sqlite
 def test_an_error_on_leaving_the_lifespan_is_logged(store, queue, caplog):
     add(queue, "switch_tenant")
     burst(store, lifespan=handlers.fail_to_leave)
@@ -160,7 +159,7 @@ def test_an_error_on_leaving_the_lifespan_is_logged(store, queue, caplog):
     assert "RuntimeError: cannot flush" in caplog.text
 
 
-@sqlite_only
+@on_sqlite
 def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue):
     hung = add(queue, "hang_async", payload={"timeout_s": 0.1}, serial_key="k", max_attempts=1)
     add(queue, "find_survivors", serial_key="k")
@@ -173,7 +172,7 @@ def test_a_timeout_cancels_an_async_handler_and_then_ends_its_child(store, queue
     assert notes("trees")[0][0] in notes("exits")
 
 
-@sqlite_only
+@on_sqlite
 def test_a_timeout_reports_where_a_killed_handler_was(store, queue, caplog, monkeypatch):
     monkeypatch.setattr("alkstore.worker.executors.processes.process._DUMP_TIMEOUT_S", 60)
     ids = {name: add(queue, name) for name in ("hang", "block_loop", "ignore_cancellation")}
@@ -198,7 +197,7 @@ def until_able_again(executor):
     until(lambda: executor._slots[0].able_at > now)
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize("handler", ["succeed", "wait"])
 @pytest.mark.parametrize("source", ["proc", "ps"])
 def test_a_stopped_child_is_stuck_but_an_idle_or_busy_one_is_not(
@@ -220,7 +219,7 @@ def test_a_stopped_child_is_stuck_but_an_idle_or_busy_one_is_not(
         until(lambda: not executor.is_stuck())
 
 
-@sqlite_only
+@on_sqlite
 def test_a_child_that_hangs_while_starting_is_stuck(store, queue, executors, monkeypatch):
     monkeypatch.setattr(base, "STUCK_S", 0.5)
     add(queue, "succeed")
@@ -229,7 +228,7 @@ def test_a_child_that_hangs_while_starting_is_stuck(store, queue, executors, mon
         until(lambda: notes("restarts") and executors[0].is_stuck())
 
 
-@sqlite_only
+@on_sqlite
 def test_a_child_that_waits_for_the_database_is_not_stuck(store, queue, executors, caplog):
     add(queue, "succeed")
     options = {"max_jobs_per_process": 1, "initializer": handlers.meet_an_outage_at_restart}
@@ -253,7 +252,7 @@ def test_handlers_ack_in_their_own_transactions(target, store, queue, caplog):
     assert warnings(caplog) == []
 
 
-@sqlite_only
+@on_sqlite
 def test_a_timeout_kills_all_descendants_before_the_next_job_of_the_key(store, queue):
     hung = add(queue, "hang", payload={"timeout_s": 4}, serial_key="k", max_attempts=1)
     add(queue, "find_survivors", serial_key="k")
@@ -263,14 +262,14 @@ def test_a_timeout_kills_all_descendants_before_the_next_job_of_the_key(store, q
     assert notes("survivors") == [[]]
 
 
-@sqlite_only
+@on_sqlite
 def test_the_start_of_a_child_does_not_count_toward_the_time_limit(store, queue):
     ids = [add(queue, "succeed") for _ in range(2)]
     burst(store, timeout_s=1, max_jobs_per_process=1, initializer=handlers.start_slowly)
     assert is_gone(queue, *ids)
 
 
-@sqlite_only
+@on_sqlite
 def test_a_crash_uses_an_attempt_of_only_the_crashed_job(store, queue, caplog):
     errors = {
         signal.SIGKILL: "was killed by SIGKILL, possibly because the system ran out of memory",
@@ -292,7 +291,7 @@ def test_a_crash_uses_an_attempt_of_only_the_crashed_job(store, queue, caplog):
     assert len(notes("pids")) == 1
 
 
-@sqlite_only
+@on_sqlite
 def test_a_child_that_dies_while_idle_costs_no_attempt(store, queue, caplog):
     first = add(queue, "succeed")
     with running(store, HANDLERS, processes=1):
@@ -307,7 +306,7 @@ def test_a_child_that_dies_while_idle_costs_no_attempt(store, queue, caplog):
     assert warning.startswith("an idle child process was killed by SIGKILL")
 
 
-@sqlite_only
+@on_sqlite
 def test_killing_the_watchdog_kills_its_child(store, queue):
     job_id = add(queue, "wait")
     with running(store, HANDLERS, processes=1):
@@ -318,7 +317,7 @@ def test_killing_the_watchdog_kills_its_child(store, queue):
     assert "SIGKILL" in record(queue, job_id).retry_error
 
 
-@sqlite_only
+@on_sqlite
 def test_a_handler_that_holds_the_gil_keeps_its_claim(store, folder):
     queue = store.queue("q", visibility_timeout_s=6)
     os.mkfifo(folder / "pipe")
@@ -331,7 +330,7 @@ def test_a_handler_that_holds_the_gil_keeps_its_claim(store, folder):
     assert len(notes("pids")) == 1
 
 
-@sqlite_only
+@on_sqlite
 def test_cancelling_kills_a_job_but_its_own_ack_does_not(store, caplog):
     queue = store.queue("q", visibility_timeout_s=6)
     add(queue, "ack_and_continue")
@@ -347,7 +346,7 @@ def test_cancelling_kills_a_job_but_its_own_ack_does_not(store, caplog):
     assert warnings(caplog) == []
 
 
-@sqlite_only
+@on_sqlite
 def test_the_end_of_the_drain_kills_the_handler_and_releases_its_job(store, queue):
     job_id = add(queue, "hang", max_attempts=1)
     with running(store, HANDLERS, processes=1, drain_s=0):
@@ -356,7 +355,7 @@ def test_the_end_of_the_drain_kills_the_handler_and_releases_its_job(store, queu
     assert cost_no_attempt(record(queue, job_id))
 
 
-@sqlite_only
+@on_sqlite
 def test_children_are_recycled(store, queue, caplog):
     for _ in range(5):
         add(queue, "succeed")
@@ -366,7 +365,7 @@ def test_children_are_recycled(store, queue, caplog):
     assert warnings(caplog) == []
 
 
-@sqlite_only
+@on_sqlite
 def test_a_child_that_does_not_exit_is_killed(store, queue, caplog, monkeypatch):
     monkeypatch.setattr(executor_module, "EXIT_TIMEOUT_S", 0.1)
     add(queue, "leave_thread")
@@ -375,7 +374,7 @@ def test_a_child_that_does_not_exit_is_killed(store, queue, caplog, monkeypatch)
     assert warnings(caplog) == ["a child process did not exit in 0.1 s; killing it"]
 
 
-@sqlite_only
+@on_sqlite
 def test_handlers_can_start_and_terminate_processes(store, queue):
     ids = [add(queue, "use_multiprocessing"), add(queue, "fork_and_return"), add(queue, "succeed")]
     burst(store)
@@ -384,7 +383,7 @@ def test_handlers_can_start_and_terminate_processes(store, queue):
     assert is_gone(queue, *ids)
 
 
-@sqlite_only
+@on_sqlite
 def test_a_large_payload_for_a_stuck_child_does_not_block_the_others(store, queue):
     ids = [add(queue, "wait") for _ in range(2)]
     with running(store, HANDLERS, processes=2):
@@ -400,7 +399,7 @@ def test_a_large_payload_for_a_stuck_child_does_not_block_the_others(store, queu
         until(lambda: notes("sizes") == [2_000_000] * 4)
 
 
-@sqlite_only
+@on_sqlite
 def test_log_records_reach_the_handlers_of_the_worker(store, queue, caplog):
     caplog.set_level(logging.INFO, "shop")
     add(queue, "log")
@@ -412,7 +411,7 @@ def test_log_records_reach_the_handlers_of_the_worker(store, queue, caplog):
     assert "lock" in logged.lock
 
 
-@sqlite_only
+@on_sqlite
 @pytest.mark.parametrize(
     ("initializer", "error", "starts"),
     [
@@ -428,7 +427,7 @@ def test_a_child_that_cannot_start_ends_the_worker(store, queue, initializer, er
     assert record(queue, job_id).attempts == 0
 
 
-@sqlite_only
+@on_sqlite
 def test_a_replacement_that_cannot_start_ends_the_worker(store, queue):
     first, second = add(queue, "succeed"), add(queue, "succeed")
     options = {"max_jobs_per_process": 1, "initializer": handlers.fail_to_restart}
@@ -450,7 +449,7 @@ def test_no_job_is_claimed_for_a_child_that_is_starting(store, queue, monkeypatc
         until(lambda: is_gone(queue, *others))
 
 
-@sqlite_only
+@on_sqlite
 def test_prefetched_jobs_are_released_while_a_crashed_child_is_replaced(store, queue, monkeypatch):
     monkeypatch.setattr(InFlight, "_prefetch_target", lambda in_flight: 100)
     keep_prefetched_jobs(monkeypatch)
@@ -464,7 +463,7 @@ def test_prefetched_jobs_are_released_while_a_crashed_child_is_replaced(store, q
         until(lambda: is_gone(queue, behind))
 
 
-@sqlite_only
+@on_sqlite
 def test_a_child_that_hangs_while_starting_is_replaced(store, queue, caplog):
     job_id = add(queue, "succeed")
     burst(store, initializer=handlers.hang_at_first_start, start_timeout_s=0.5)
@@ -477,7 +476,7 @@ def test_a_child_that_hangs_while_starting_is_replaced(store, queue, caplog):
     ]
 
 
-@sqlite_only
+@on_sqlite
 def test_the_first_child_is_started_again_after_a_transient_error(store, queue, caplog):
     job_id = add(queue, "succeed")
     burst(store, initializer=handlers.meet_an_outage_once)
@@ -486,7 +485,7 @@ def test_the_first_child_is_started_again_after_a_transient_error(store, queue, 
     assert warning.endswith("too many connections; trying again")
 
 
-@sqlite_only
+@on_sqlite
 def test_unpicklable_callables_and_in_memory_stores_are_rejected(store):
     with pytest.raises(InvalidOption, match=r"the handler of queue 'q' cannot be sent .* pickled"):
         Worker(store, {"q": lambda job: None}, processes=1).run()
@@ -498,7 +497,7 @@ def test_unpicklable_callables_and_in_memory_stores_are_rejected(store):
         Worker(memory, HANDLERS, processes=1).run()
 
 
-@sqlite_only
+@on_sqlite
 def test_invalid_settings_are_refused(store):
     for options, error in [
         ({"processes": 0}, "processes must be"),

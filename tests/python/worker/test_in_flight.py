@@ -181,3 +181,34 @@ def test_a_permanent_error_stops_the_worker_consumer_and_scheduler(
         next(store.queue("q").consume("w"))
     with pytest.raises(VersionMismatch):
         store.run_schedules(StopToken())
+
+
+def test_a_skipped_job_does_not_count_toward_the_average_run_time(store: Store) -> None:
+    """Otherwise each expired lease would increase prefetching, until jobs died without running."""
+    queue = store.queue("q")
+    queue.enqueue(1)
+    job = queue.claim_one("w")
+    assert job is not None
+    in_flight = InFlight(1, 100, Completer(store._engine))
+    in_flight.add([claimed := ClaimedJob(job, time.monotonic() - 300)])
+    assert in_flight.start_jobs() == []
+    assert in_flight.unconfirmed() == [claimed]
+    claimed.lost = True
+    assert in_flight.start_jobs() == []
+    assert in_flight.claims() == set()
+    assert in_flight._policy._average_run_s is None
+
+
+def test_an_abandoned_handlers_late_ack_does_not_replace_its_retry(store: Store) -> None:
+    store.queue("q").enqueue(1)
+    job = store.queue("q").claim_one("w")
+    assert job is not None
+    completer = Completer(store._engine)
+    in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
+    in_flight.add([claimed])
+    assert in_flight.start_jobs() == in_flight.abandon([claimed]) == [claimed]
+    assert in_flight.claims() == set()
+    completer.add(Outcome(claimed, "retry"))
+    assert in_flight.claims() == {claimed}
+    in_flight.finish(claimed, Outcome(claimed, "ack"))  # too late
+    assert completer._pending == [Outcome(claimed, "retry")]

@@ -3,7 +3,6 @@
 from __future__ import annotations
 
 import logging
-import signal
 import sqlite3
 import threading
 import time
@@ -17,16 +16,11 @@ from psycopg.sql import SQL, Identifier
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Unavailable
-from alkstore.consume.claimed_job import ClaimedJob
 from alkstore.engines.interface import Session
 from alkstore.engines.sqlite import engine as sqlite
 from alkstore.engines.sqlite.connections import switch_to_wal
 from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.wakeup import Wakeup
-from alkstore.worker.completer import Completer
 from alkstore.worker.in_flight import InFlight
-from alkstore.worker.outcomes import Outcome
-from tests.python.helpers.consumers import Consumer, ConsumerSpy, until_idle
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     is_gone,
@@ -58,7 +52,7 @@ class RetryWhoseTextInterrupts(Retry):
         raise KeyboardInterrupt
 
 
-UNTELLABLE: list[tuple[BaseException, str]] = [
+UNPRINTABLE: list[tuple[BaseException, str]] = [
     (NotesRaise(), "NotesRaise"),
     (SyntaxError("bad", ("f", 1, "no offset", "text")), "SyntaxError"),  # type: ignore[arg-type]
     (FailWhoseTextExits(), "FailWhoseTextExits"),
@@ -72,14 +66,14 @@ def test_an_unprintable_exception_does_not_kill_the_handler_thread(
     queue = store.queue("q", backoff_base_s=1000)
 
     def handle(job: JobHandle) -> None:
-        raise UNTELLABLE[job.payload][0]
+        raise UNPRINTABLE[job.payload][0]
 
     with caplog.at_level(logging.INFO, "alkstore"):
-        jobs = queue.enqueue_batch(range(len(UNTELLABLE)))
+        jobs = queue.enqueue_batch(range(len(UNPRINTABLE)))
         with running(store, {"q": handle}):
             until(lambda: all(settled(queue, job_id)() for job_id in jobs))
     told = [(job := record(queue, job_id)).last_error or job.retry_error for job_id in jobs]
-    for text, (_, name) in zip(told, UNTELLABLE, strict=True):
+    for text, (_, name) in zip(told, UNPRINTABLE, strict=True):
         assert name in (text or "")  # newer Python versions add details to the name
     states = [record(queue, job_id).state for job_id in jobs]
     assert states == ["pending", "pending", "dead", "pending"]
@@ -236,83 +230,3 @@ def test_jobs_prefetched_for_a_second_are_released_even_behind_shorter_jobs(stor
     with running(store, {"q": lambda job: time.sleep(0.4)}):
         until(lambda: any((job := queue.get_job(id)) and job.released for id in slow))
         until(lambda: is_gone(queue, *slow))
-
-
-def test_a_skipped_job_does_not_count_toward_the_average_run_time(store: Store) -> None:
-    """Otherwise each expired lease would increase prefetching, until jobs died without running."""
-    queue = store.queue("q")
-    queue.enqueue(1)
-    job = queue.claim_one("w")
-    assert job is not None
-    in_flight = InFlight(1, 100, Completer(store._engine))
-    in_flight.add([claimed := ClaimedJob(job, time.monotonic() - 300)])
-    assert in_flight.start_jobs() == []
-    assert in_flight.unconfirmed() == [claimed]
-    claimed.lost = True
-    assert in_flight.start_jobs() == []
-    assert in_flight.claims() == set()
-    assert in_flight._policy._average_run_s is None
-
-
-def test_an_abandoned_handlers_late_ack_does_not_replace_its_retry(store: Store) -> None:
-    store.queue("q").enqueue(1)
-    job = store.queue("q").claim_one("w")
-    assert job is not None
-    completer = Completer(store._engine)
-    in_flight, claimed = InFlight(1, 100, completer), ClaimedJob(job, time.monotonic())
-    in_flight.add([claimed])
-    assert in_flight.start_jobs() == in_flight.abandon([claimed]) == [claimed]
-    assert in_flight.claims() == set()
-    completer.add(Outcome(claimed, "retry"))
-    assert in_flight.claims() == {claimed}
-    in_flight.finish(claimed, Outcome(claimed, "ack"))  # too late
-    assert completer._pending == [Outcome(claimed, "retry")]
-
-
-# -- wake-ups and signals --------------------------------------------------------------------------
-
-
-def test_wake_ups_without_a_waiter_do_not_accumulate() -> None:
-    """A consumer that always finds a job never waits for its wake-ups."""
-    wakeup = Wakeup()
-    for _ in range(1000):
-        wakeup.notify()
-    assert wakeup._pending.qsize() == 1
-    assert wakeup.wait(0)
-    assert not wakeup.wait(0)
-
-
-def test_wake_ups_work_after_a_thread_failed_to_start(
-    store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: ConsumerSpy
-) -> None:
-    def start(thread: threading.Thread) -> None:
-        raise RuntimeError("can't start new thread")
-
-    queue = store.queue("q")
-    with monkeypatch.context() as patch:
-        patch.setattr(threading.Thread, "start", start)
-        with pytest.raises(RuntimeError, match="can't start new thread"):
-            next(queue.consume("w"))
-    with Consumer(queue) as consumer:
-        until_idle(seen, target)
-        queue.enqueue("told by a wake")
-        consumer.expect("told by a wake")
-
-
-def test_a_signal_during_handler_installation_sets_the_stop_token(
-    monkeypatch: pytest.MonkeyPatch,
-) -> None:
-    install = signal.signal
-
-    def install_and_raise(number: int, handler: Any) -> Any:
-        before = install(number, handler)
-        if callable(handler):
-            signal.raise_signal(number)
-        return before
-
-    monkeypatch.setattr(signal, "signal", install_and_raise)
-    old = signal.getsignal(signal.SIGALRM)
-    try:
-        assert StopToken.on_signals(signal.SIGALRM).is_set()
-    finally:
-        install(signal.SIGALRM, old)

@@ -5,7 +5,6 @@ from __future__ import annotations
 import threading
 import time
 from collections import Counter
-from collections.abc import Iterator
 from typing import Any
 
 import psycopg
@@ -48,12 +47,6 @@ def failed(codes: tuple[str, ...], monkeypatch: pytest.MonkeyPatch) -> Counter[s
 
     monkeypatch.setattr(connections, "execute", fail_at_first)
     return failed
-
-
-@pytest.fixture
-def store(pg_url: str) -> Iterator[Store]:
-    with alkstore.open(pg_url) as store:
-        yield store
 
 
 def test_the_scheduler_recovers_from_transient_errors(

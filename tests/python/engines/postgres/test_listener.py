@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import random
 import time
-from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack, closing
 from typing import Any
@@ -25,12 +24,6 @@ ASKED = """
     SELECT count(*) FROM pg_locks l JOIN pg_database d ON d.oid = l.database
     WHERE d.datname = current_database() AND l.locktype = 'advisory' AND l.mode = 'ShareLock'"""
 WAITING = "SELECT pid FROM pg_stat_activity WHERE wait_event = %s"
-
-
-@pytest.fixture
-def store(pg_url: str) -> Iterator[Store]:
-    with alkstore.open(pg_url) as store:
-        yield store
 
 
 def enqueue(url: str, payload: object, queue: str = "q") -> None:
