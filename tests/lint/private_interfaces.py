@@ -1,4 +1,4 @@
-"""Checks that python/README.md lists the private attributes of dependencies that are in use.
+"""Checks that python/private-interfaces.md lists the dependencies' private attributes in use.
 
 An attribute counts as a dependency's if it starts with an underscore and the package defines no
 such name.
