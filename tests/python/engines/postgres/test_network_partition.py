@@ -74,17 +74,15 @@ def test_an_unlimited_drain_waits_until_the_ack_is_answered(
     assert queue.get_job(job_id) is None
 
 
-def test_the_drain_timeout_starts_when_the_stop_token_is_set(
-    installed_target: str, auto_close, gate: Gate
-) -> None:
-    store = auto_close(alkstore.open(installed_target))
-    queue = store.queue("q")
-    job_id = queue.enqueue(1)
-    worker = Running(store, {"q": gate}, drain_s=100)
-    until(lambda: gate.begun)
-    worker.stop.set()
-    assert worker.stop._stop.stopped_at is not None
-    worker.stop._stop.stopped_at -= 100
-    worker.join()
-    assert worker.error is None
-    assert record(queue, job_id).state == "pending"
+def test_the_drain_timeout_starts_when_the_stop_token_is_set(installed_target, gate):
+    with alkstore.open(installed_target) as store:
+        queue = store.queue("q")
+        job_id = queue.enqueue(1)
+        worker = Running(store, {"q": gate}, drain_s=100)
+        until(lambda: gate.begun)
+        worker.stop.set()
+        assert worker.stop._stop.stopped_at is not None
+        worker.stop._stop.stopped_at -= 100
+        worker.join()
+        assert worker.error is None
+        assert record(queue, job_id).state == "pending"
