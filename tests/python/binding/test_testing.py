@@ -173,7 +173,7 @@ import os
 
 import psycopg
 import pytest
-from sqlalchemy import create_engine, make_url
+from sqlalchemy import Column, Index, Integer, create_engine, make_url
 from sqlalchemy.ext.asyncio import create_async_engine
 
 DEFAULT = make_url("postgresql://").get_dialect()
@@ -187,6 +187,7 @@ def driver(request, monkeypatch):
 
 def test_driver(driver, alkstore_url):
     psycopg.connect(alkstore_url).close()
+    Index("i", Column("a", Integer), postgresql_using="gin")  # as when a test imports its models
     engine = create_engine(alkstore_url)
     engine.connect().close()
     engine.dispose()
