@@ -29,6 +29,7 @@ def test_wake_ups_without_a_waiter_do_not_accumulate() -> None:
     assert not wakeup.wait(0)
 
 
+@pytest.mark.sync_only
 def test_wake_ups_work_after_a_thread_failed_to_start(
     store: Store, target: str, monkeypatch: pytest.MonkeyPatch, seen: ConsumerSpy
 ) -> None:
