@@ -30,7 +30,7 @@ from bench import enqueue_batch
 from bench.comparison import installation, page, rivals
 from bench.comparison.chart import chart
 from bench.comparison.contestant import EXERCISES, Contestant, Exercise, Size
-from bench.comparison.metrics import CLAIMED, HEADLINES, MEMORY, Metric, Results
+from bench.comparison.metrics import CLAIMED, HEADLINES, MEMORY, RETRIES, Metric, Results
 from bench.comparison.redis import temporary_redis
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
@@ -43,6 +43,7 @@ ROUNDS_OF_ALL = 3
 HEADLINE_ROUNDS = 7  # three samples of a second cannot support a published ratio
 THROUGHPUT_ROUNDS = 10  # the README quotes it, and single ratios vary from 0.6 to 1.5
 STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
+DISCUSSED = {*HEADLINES, RETRIES} - STEADY  # on the performance page
 
 
 class Comparison:
@@ -126,7 +127,7 @@ class Comparison:
     def _required_rounds(self, exercise: Exercise) -> int:
         if exercise is Contestant.throughput:
             return THROUGHPUT_ROUNDS
-        return HEADLINE_ROUNDS if self._metrics[exercise] & {*HEADLINES} - STEADY else ROUNDS_OF_ALL
+        return HEADLINE_ROUNDS if self._metrics[exercise] & DISCUSSED else ROUNDS_OF_ALL
 
     def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
         measured = [
