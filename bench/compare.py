@@ -8,11 +8,11 @@
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
-The contestants take turns at each exercise. After three rounds, only alkstore and its best rivals
-continue: up to seven rounds for the figures of docs/performance.md, and then for as long as there
-is time if a rival is close. Throughput gets ten rounds of all. The results are saved after every
-round. A run with all peers completes those seven and ten rounds even if time runs out, and also
-writes its results into docs/performance.md and bench/README.md.
+The contestants take turns at each exercise: ten rounds for throughput, seven for the other figures
+that docs/performance.md discusses, and three for the rest. If a rival is close, it and alkstore
+then continue for as long as there is time. The results are saved after every round. A run with all
+peers completes those seven and ten rounds even if time runs out, and also writes its results into
+docs/performance.md and bench/README.md.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -135,13 +135,10 @@ class Comparison:
             for results in self._results.values()
             for metric in self._metrics[exercise] - STEADY
         ]
-        if number < (THROUGHPUT_ROUNDS if exercise is Contestant.throughput else ROUNDS_OF_ALL):
+        if number < self._required_rounds(exercise):
             # The best rivals so far continue even if they are slow, because the ratios use them.
             peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
             peers |= {each.peer for each in self._contestants if each.takes_part(exercise, number)}
-        elif number < self._required_rounds(exercise):
-            peers = {peer for each in measured for peer in rivals.best_rivals(*each)}
-            peers |= {peer for _, each in measured for peer in each if peer.package == "alkstore"}
         else:
             peers = {peer for each in measured for peer in rivals.undecided(*each)}
         return [each for each in self._contestants if each.peer in peers]
