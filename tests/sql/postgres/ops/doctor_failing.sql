@@ -1,6 +1,6 @@
 -- The finding about failing jobs, and the count of retrying jobs.
 BEGIN;
-SELECT plan(16);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -226,6 +226,13 @@ SELECT pg_temp.expect($$ SELECT task, count(*) FROM alkstore.live_job_details GR
 SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
   '50 jobs are being retried: task send fails with down');
 SELECT pg_temp.verdict('[doctor-failing] the task is the same however the payload spells it');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '{"kwargs":{"task":"bill"}}') FROM generate_series(1, 50);
+SELECT alkstore.retry('q', job_id, attempt, 'down', 60) FROM alkstore.claim('q', 'w', 1000);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE finding = 'failing jobs' $$,
+  '50 jobs are being retried: attempts fail with down');
+SELECT pg_temp.verdict('[doctor-failing] a nested key is not the task');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -1,6 +1,6 @@
 -- The views live_job_details, dead_job_details and finished_job_details
 BEGIN;
-SELECT plan(5);
+SELECT plan(6);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -64,6 +64,15 @@ SELECT pg_temp.expect($$ SELECT job_id, coalesce(tenant, '-'), task, error_group
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.live_job_details $$,
   '0');
 SELECT pg_temp.verdict('[job-details] dead jobs have an error group');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 2);
+SELECT alkstore.claim('q', worker_id => 'w', n => 2);
+SELECT alkstore.fail('q', 1, 1, 'to ' || repeat('x', 210) || '@example.com at https://example.com failed');
+SELECT alkstore.fail('q', 2, 1, 'to ' || repeat('x', 210) || '''https://host''x@example.com failed');
+SELECT pg_temp.expect($$ SELECT error_group FROM alkstore.dead_job_details ORDER BY job_id $$,
+  'to ... at ... failed', 'to ... failed');
+SELECT pg_temp.verdict('[job-details] a long email address leaves room in the group for the text after a URL');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.set_history('q', keep_s => 3600);

@@ -277,3 +277,11 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
 INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
 SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
 --> 60 jobs are being retried: task send fails with down
+
+-- [doctor-failing] a nested key is not the task
+WITH RECURSIVE n(i) AS (SELECT 1 UNION ALL SELECT i + 1 FROM n WHERE i < 50)
+INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '{"kwargs":{"task":"bill"}}' FROM n;
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1000);
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) SELECT 'q', job_id, attempt, 'down', 60 FROM alkstore_claimed;
+SELECT detail FROM alkstore_doctor WHERE finding = 'failing jobs';
+--> 50 jobs are being retried: attempts fail with down
