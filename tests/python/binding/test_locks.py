@@ -193,6 +193,18 @@ def test_closing_the_store_in_the_block_raises_store_closed(target: str, engine:
         store.close()
 
 
+def test_a_closed_store_refuses_a_lock_before_its_block(installed_target: str) -> None:
+    async def closed_async_store() -> Any:
+        async with alkstore.open_async(installed_target) as store:
+            return store
+
+    with alkstore.open(installed_target) as store:
+        pass
+    for closed in (store, asyncio.run(closed_async_store())):
+        with pytest.raises(StoreClosed):
+            closed.lock("l", 60)
+
+
 @pytest.mark.slow
 def test_a_failed_renewal_is_retried(sqlite_path: Any, caplog: pytest.LogCaptureFixture) -> None:
     path = str(sqlite_path)
