@@ -2,6 +2,8 @@
 
 import asyncio
 import threading
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import ExitStack
 
 import pytest
 
@@ -147,6 +149,37 @@ def test_the_lock_of_an_async_store_counts(local, caplog, impatient, monkeypatch
     monkeypatch.setattr(time_limits, "_GRACE_S", 600)
     local.queue("q", max_attempts=1).enqueue(1)
     assert_stalls(Running(local, {"q": handler}, timeout_s=0.05), caplog)
+
+
+def test_a_lock_that_the_handler_passes_to_a_plain_thread_counts(local, gate, caplog):
+    def hold(block, job):
+        with block:
+            gate(job)
+
+    def handler(job):
+        with ThreadPoolExecutor() as pool:
+            pool.submit(hold, local.lock("nightly", ttl_s=600), job)
+
+    local.queue("q").enqueue(1)
+    with running(local, {"q": handler}, drain_s=0):
+        until(lambda: gate.begun)
+    assert "the handler keeps the lock 'nightly'" in caplog.text
+
+
+def test_a_decorator_does_not_stay_with_the_handler_that_made_it(local, gate, caplog):
+    decorated = []
+
+    def handler(job):
+        decorated.append(local.lock("nightly", ttl_s=600)(lambda action: action()))
+        decorated[0](lambda: None)
+        gate(job)
+
+    local.queue("q").enqueue(1)
+    with ExitStack() as worker:
+        worker.enter_context(running(local, {"q": handler}, drain_s=0))
+        until(lambda: gate.begun)
+        decorated[0](worker.close)
+    assert "nightly" not in caplog.text
 
 
 def test_another_owners_lock_does_not_count(local, gate, caplog, impatient):
