@@ -1,4 +1,4 @@
--- Installs alkstore 0.30.0 on PostgreSQL, or upgrades an earlier version.
+-- Installs alkstore 0.31.0 on PostgreSQL, or upgrades an earlier version.
 DO E'
 DECLARE
   parts text[] := ARRAY[\x24alkstore_body\x24
@@ -19,7 +19,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO \x24\x24
 DECLARE
-  new_version text := ''0.30.0'';
+  new_version text := ''0.31.0'';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -1172,7 +1172,7 @@ END \x24\x24;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS \x24\x24 SELECT ''0.30.0'' \x24\x24;
+AS \x24\x24 SELECT ''0.31.0'' \x24\x24;
 COMMENT ON FUNCTION @alkstore@.version() IS
 ''Returns the version of the installed alkstore schema, as text.
 
@@ -13009,7 +13009,8 @@ GROUP BY r.base;
 -- share of attempts that fail.
 --
 -- - `sample` has at most 1,000 young and 1,000 older jobs of each base queue, because reading their tasks is slow.
---   A payload is not parsed if the text "task" occurs only as its first key, or not at all. Of two such keys, the last one counts.
+--   To avoid parsing a payload, the task''s name is read from its start if "task" occurs nowhere else. If the key occurs twice,
+--   the last one counts.
 -- - A job is young up to its fifth failure. Older jobs pile up for hours in a healthy queue, so they must neither crowd a bad deploy
 --   out of the sample, nor be compared with minutes of successes.
 -- - `tasks` sums up the sample. Messages often contain IDs, so the usual error is chosen by its first word.
@@ -13320,7 +13321,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.30.0'';
+COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.31.0'';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.
