@@ -13,7 +13,7 @@ from io import BytesIO
 from tempfile import SpooledTemporaryFile, gettempdir
 from typing import IO, Any, TypeAlias
 
-from ..calls import batches
+from ..calls import chunks
 from ..calls.arguments import RawJson
 from ..calls.payloads import EXTRA_TEXT, UNEXPECTED_END, SyntaxProblem, syntax_problem
 from ..calls.transaction import Transaction
@@ -248,7 +248,7 @@ def _batches(lines: IO[bytes]) -> Iterator[Batch]:
         text = line.removesuffix(b"\n").decode()
         if not text.strip():
             continue
-        if batch and (len(batch) == batches.BATCH_SIZE or size + len(line) > _BATCH_BYTES):
+        if batch and (len(batch) == chunks.BATCH_SIZE or size + len(line) > _BATCH_BYTES):
             yield batch
             batch, size = {}, 0
         batch[number] = RawJson(text)

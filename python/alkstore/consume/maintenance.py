@@ -11,7 +11,7 @@ from contextlib import suppress
 from datetime import datetime, timedelta
 from math import inf
 
-from ..calls import CheckIn, batches
+from ..calls import CheckIn, chunks
 from ..engines.interface import Engine, Session
 from ..errors import Busy, StoreClosed, Unavailable
 from ..wakeup import Wakeup
@@ -150,7 +150,7 @@ class Maintenance:
             else:
                 sent_any, previous_failed = True, False
                 if pending:
-                    time.sleep(batches.pause_after(session.calls, time.monotonic() - started_at))
+                    time.sleep(chunks.pause_after(session.calls, time.monotonic() - started_at))
         if not errors:
             self._failure_logged = False
         elif not sent_any and not isinstance(errors[-1], Busy | Unavailable):

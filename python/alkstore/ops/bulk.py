@@ -16,7 +16,7 @@ from operator import itemgetter
 from tempfile import SpooledTemporaryFile
 from typing import IO, NamedTuple, TypeAlias, TypeVar
 
-from ..calls import Calls, batches
+from ..calls import Calls, chunks
 from ..calls.arguments import queue_argument, short_repr
 from ..calls.reserved import DEBOUNCE_PREFIX
 from ..calls.transaction import Transaction
@@ -112,8 +112,8 @@ def apply_in(
     tx: Transaction, store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
 ) -> list[int]:
     """Act on the given jobs in the caller's transaction. Returns the IDs that it changed."""
-    chunks = _chunks(sorted(jobs), batches.BATCH_SIZE)
-    return [job_id for chunk in chunks for job_id in _change(store, action, chunk, tx, timing)]
+    parts = _chunks(sorted(jobs), chunks.BATCH_SIZE)
+    return [job_id for part in parts for job_id in _change(store, action, part, tx, timing)]
 
 
 def matching_ids(
@@ -139,7 +139,7 @@ def matching_ids(
             return
         if len(conditions) == 1 and filter.condition == "live":
             filter = replace(filter, condition=conditions[0])
-    for page in find_pages(views, filter, page_size=batches.BATCH_SIZE, time_limit_s=time_limit_s):
+    for page in find_pages(views, filter, page_size=chunks.BATCH_SIZE, time_limit_s=time_limit_s):
         yield from (job["job_id"] for job in page.jobs if job["condition"] in conditions)
     if page.next is not None:
         raise TimeoutError
@@ -161,7 +161,7 @@ def dead_ids(views: Views, filter: JobFilter, last_error: str) -> Iterator[int]:
         yield from (job_id for (job_id,) in scan(views, retrying(views.rows), sql, last_error))
         return
     criteria = {has_error: last_error or None}
-    for chunk in _chunks(matching_ids(views, "revive", filter), batches.BATCH_SIZE):
+    for chunk in _chunks(matching_ids(views, "revive", filter), chunks.BATCH_SIZE):
         yield from (job_id for _, job_id in _select(views, _DEAD_JOBS, chunk, criteria))
 
 
@@ -188,9 +188,9 @@ def apply_to_found(
     matching = partial(_still_matching, views, action, filter, timing, found_at)
     if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
-        chunks = _chunks(job_ids, _ROUTER_CHECK_JOBS)
+        parts = _chunks(job_ids, _ROUTER_CHECK_JOBS)
         newest_first = action == "cancel"  # see in_order
-        jobs = (job for chunk in chunks for job in sorted(matching(chunk), reverse=newest_first))
+        jobs = (job for part in parts for job in sorted(matching(part), reverse=newest_first))
         return apply_to(store, action, jobs, timing)
 
     def change(batch: list[int], tx: Transaction) -> list[int]:
@@ -237,7 +237,7 @@ def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:
     if isinstance(target, Outbox):  # its jobs cannot have children
         return apply_to(store, "cancel", [(queue, job_id)])
     calls, execute = store._calls, store._engine.execute
-    return batches.in_steps(calls, execute, lambda n: calls.cancel_batch(queue, job_id, n))
+    return chunks.in_steps(calls, execute, lambda n: calls.cancel_batch(queue, job_id, n))
 
 
 def _has_children(views: Views) -> bool:
@@ -261,8 +261,8 @@ def _parents_last(views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) ->
 
 
 def _parents(views: Views, job_ids: Iterable[int]) -> set[int]:
-    chunks = _chunks(job_ids, _CHUNK)
-    return {job_id for chunk in chunks for job_id in parents_among(views, chunk)}
+    parts = _chunks(job_ids, _CHUNK)
+    return {job_id for part in parts for job_id in parents_among(views, part)}
 
 
 def _singly(
@@ -272,7 +272,7 @@ def _singly(
     for item in items:
         started_at = time.monotonic()
         yield from _in_batches(store, [item], change)
-        time.sleep(batches.pause_after(store._calls, time.monotonic() - started_at))
+        time.sleep(chunks.pause_after(store._calls, time.monotonic() - started_at))
 
 
 def _still_matching(
@@ -381,14 +381,12 @@ def _decode(bound: str) -> tuple[int, list[int]]:
 def sweep(store: Store, queue: str) -> Iterator[tuple[int, int]]:
     """Sweep a queue. Yields how many jobs each batch expired, and how many rows it pruned."""
     queue_or_outbox(store, queue)
-    return batches.sweep(store._calls, store._engine.execute, queue)
+    return chunks.sweep(store._calls, store._engine.execute, queue)
 
 
 def trim(store: Store, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
-    return batches.trim(
-        store._calls, store._engine.execute, store.stream(stream).name, event_offset
-    )
+    return chunks.trim(store._calls, store._engine.execute, store.stream(stream).name, event_offset)
 
 
 def fire_schedules(store: Store, views: Views) -> Iterator[int]:
@@ -408,7 +406,7 @@ def fire_schedules(store: Store, views: Views) -> Iterator[int]:
         before, overdue = overdue, views.schedules_due(started_at)
         return len(fired), 0 if overdue in (0, before) else n
 
-    return (jobs for jobs, _ in batches.in_batches(store._calls, batch, lambda result: result[1]))
+    return (jobs for jobs, _ in chunks.in_chunks(store._calls, batch, lambda result: result[1]))
 
 
 def queue_or_outbox(store: Store, queue: str) -> Queue | Outbox:
@@ -470,4 +468,4 @@ def change_in_batches(
         del pending[:n]
         return len(sent), len(changed)
 
-    return (count for _, count in batches.in_batches(calls, batch, lambda counts: counts[0]))
+    return (count for _, count in chunks.in_chunks(calls, batch, lambda counts: counts[0]))

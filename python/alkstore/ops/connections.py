@@ -11,7 +11,7 @@ from contextlib import AbstractContextManager, closing, contextmanager
 from typing import Any
 
 from ..calls.arguments import is_storable
-from ..calls.batches import timed_out
+from ..calls.chunks import timed_out
 from ..calls.reserved import RESERVED_PREFIX
 from ..engines.inspection import Inspection, check_version, install_command
 from ..engines.sqlite.connections import connected

@@ -9,7 +9,7 @@ from __future__ import annotations
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from typing import Any, TypeAlias
 
-from ..calls import batches
+from ..calls import chunks
 from ..errors import Busy
 from .job_filter import JobFilter, in_period
 from .views import Views
@@ -35,7 +35,7 @@ def retrying(query: Query) -> Query:
             try:
                 return [*query(sql, values)]
             except Busy as error:
-                if not batches.timed_out(error):
+                if not chunks.timed_out(error):
                     raise
         return query(sql, values)
 
@@ -61,9 +61,9 @@ def _id_ranges(query: Query, *, is_router: bool) -> Iterator[tuple[int, int]]:
     if is_router:
         yield 0, _LAST_ID
         return
-    after, count = 0, batches.BATCH_SIZE
-    while count == batches.BATCH_SIZE:
-        [(count, last)] = query(_NEXT_RANGE, (after, batches.BATCH_SIZE))
+    after, count = 0, chunks.BATCH_SIZE
+    while count == chunks.BATCH_SIZE:
+        [(count, last)] = query(_NEXT_RANGE, (after, chunks.BATCH_SIZE))
         if count:
             yield after, last
         after = last

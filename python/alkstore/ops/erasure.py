@@ -6,7 +6,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterator
 from functools import partial
 
-from ..calls import Call, batches
+from ..calls import Call, chunks
 from ..calls.arguments import may_have_tenants, split_tenant
 from ..calls.reserved import RESERVED_PREFIX, TENANT_MARK
 from ..store import Store
@@ -76,10 +76,10 @@ def erase_tenant(store: Store, tenant: str) -> Iterator[int]:
     """Erase a tenant. Yields how many records each step deleted, even if 0."""
     step = partial(store._calls.erase, "erase_tenant", tenant=tenant)
     for _ in range(2):  # the first scan may continue an interrupted one, and miss jobs behind it
-        yield from batches.in_steps(store._calls, store._engine.execute, step)
+        yield from chunks.in_steps(store._calls, store._engine.execute, step)
 
 
 def purge_history(store: Store, queue: str, older_than_s: int) -> Iterator[int]:
     """Purge a queue's history. Yields how many records each step deleted, even if 0."""
     step = partial(store._calls.erase, "purge_history", queue=queue, older_than_s=older_than_s)
-    return batches.in_steps(store._calls, store._engine.execute, step)
+    return chunks.in_steps(store._calls, store._engine.execute, step)

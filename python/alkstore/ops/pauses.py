@@ -6,7 +6,7 @@ import time
 from collections.abc import Iterator, Sequence
 from functools import partial
 
-from ..calls.batches import pause_after
+from ..calls.chunks import pause_after
 from ..store import Store
 from .views import Views, base_queue
 

@@ -7,7 +7,7 @@ import time
 from collections import deque
 from collections.abc import Iterator
 
-from ..calls import batches
+from ..calls import chunks
 from ..engines.interface import Session
 from ..engines.retries import Backoff
 from ..engines.sqlite.errors import is_file_error
@@ -71,7 +71,7 @@ class Sweeper:
             self._add(session, queue)
 
     def _add(self, session: Session, queue: str) -> None:
-        self._unfinished.append((queue, batches.sweep(session.calls, session.execute, queue)))
+        self._unfinished.append((queue, chunks.sweep(session.calls, session.execute, queue)))
 
     def _run_batch(self, session: Session, retries: bool = False) -> Exception | None:
         """Give the next queue a turn. With `retries`, requeue it at a transient error.

@@ -9,7 +9,7 @@ from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
-from ..calls import Calls, batches
+from ..calls import Calls, chunks
 from ..calls.workers import check_in_tasks
 from ..consume.maintenance import Maintenance
 from ..engines.interface import Session
@@ -85,7 +85,7 @@ class TaskMaintenance(Maintenance):
                 for queue in reports:
                     del self._unsent[queue]
                 if self._unsent:
-                    time.sleep(batches.pause_after(session.calls, time.monotonic() - started_at))
+                    time.sleep(chunks.pause_after(session.calls, time.monotonic() - started_at))
         if not errors:
             self._task_failure_logged = False
         elif not sent_any and not isinstance(errors[-1], Busy | Unavailable):

@@ -6,7 +6,7 @@ from contextlib import closing
 import pytest
 
 import alkstore
-from alkstore.calls import batches
+from alkstore.calls import chunks
 from alkstore.cli.main import main
 from alkstore.ops import erasure
 from tests.python.helpers.erasure import search, step
@@ -27,8 +27,8 @@ def test_a_resumed_erasure_finds_a_job_that_was_committed_behind_it(pg_url, is_c
 
 
 def test_repeated_calls_finish_if_a_scan_exceeds_the_time_limit(pg_url, monkeypatch, caplog):
-    monkeypatch.setattr(batches, "SCAN_TIMEOUT_S", 0)
-    monkeypatch.setattr(batches, "BATCH_SIZE", 10)
+    monkeypatch.setattr(chunks, "SCAN_TIMEOUT_S", 0)
+    monkeypatch.setattr(chunks, "BATCH_SIZE", 10)
     with alkstore.open(pg_url) as store:
         store.queue("q").enqueue_batch(range(2100))
         store.queue("q").tenant("acme").enqueue("secret")

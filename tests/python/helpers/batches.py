@@ -1,10 +1,10 @@
 """Helpers for testing batched operations: batch size, call recording and dead-letter backlogs."""
 
-from alkstore.calls import batches, postgres, sqlite
+from alkstore.calls import chunks, postgres, sqlite
 
 
 def set_batch_size(monkeypatch, n):
-    monkeypatch.setattr(batches, "BATCH_SIZE", n)
+    monkeypatch.setattr(chunks, "BATCH_SIZE", n)
 
 
 def record_results(monkeypatch, name, before=lambda results: None):

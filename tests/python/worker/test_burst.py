@@ -8,7 +8,7 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Retry, StopToken, Unavailable, Worker
-from alkstore.calls import batches
+from alkstore.calls import chunks
 from alkstore.consume import maintenance
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, locked, record, running
@@ -81,7 +81,7 @@ def test_a_limit_may_hold_back_the_parent_after_the_last_sweep(store, silent):
 )
 @pytest.mark.sampled
 def test_the_last_sweep_is_retried(store, clock, silent, monkeypatch, error, failures, commits):
-    parents, sweep, calls = store.queue("a").tenant("acme"), batches.sweep, count()
+    parents, sweep, calls = store.queue("a").tenant("acme"), chunks.sweep, count()
     parent = add_parent(parents, store.queue("b"), expires_s=5)
     store.queue("b").pause()
     parents.enqueue("slow")
@@ -93,14 +93,14 @@ def test_the_last_sweep_is_retried(store, clock, silent, monkeypatch, error, fai
             raise error("injected")
         yield from sweep(*arguments)
 
-    monkeypatch.setattr(batches, "sweep", failing)
+    monkeypatch.setattr(chunks, "sweep", failing)
     burst(store, lambda job: clock.advance(6), sweep_s=LONG_S)
     assert is_gone(parents, parent)
 
 
 @pytest.mark.slow
 def test_the_worker_waits_for_its_periodic_sweep(store, clock, monkeypatch):
-    parents, sweep = store.queue("a").tenant("acme"), batches.sweep
+    parents, sweep = store.queue("a").tenant("acme"), chunks.sweep
     parent = add_parent(parents, store.queue("b"), expires_s=5)
     store.queue("b").pause()
     slow, has_started, has_swept = parents.enqueue("slow"), threading.Event(), threading.Event()
@@ -119,7 +119,7 @@ def test_the_worker_waits_for_its_periodic_sweep(store, clock, monkeypatch):
         until(has_swept.is_set)
 
     monkeypatch.setattr(maintenance, "_INITIAL_DELAY_S", 0)
-    monkeypatch.setattr(batches, "sweep", commits_late)
+    monkeypatch.setattr(chunks, "sweep", commits_late)
     burst(store, handle, sweep_s=0.05)
     assert is_gone(parents, slow, parent)
 
@@ -139,7 +139,7 @@ def test_a_stop_request_ends_the_first_sweep(local, monkeypatch):
             stop.set()
             yield 1000, 0
 
-    monkeypatch.setattr(batches, "sweep", endless)
+    monkeypatch.setattr(chunks, "sweep", endless)
     Worker(local, {"q": print}, burst=True, sweep_s=LONG_S, stop=stop).run()
     assert record(local.queue("q"), job_id).attempts == 0
 

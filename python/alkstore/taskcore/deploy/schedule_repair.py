@@ -11,7 +11,7 @@ from functools import partial
 from typing import Any
 
 from ...calls.arguments import short_repr, sized_name, split_tenant
-from ...calls.batches import pause_after
+from ...calls.chunks import pause_after
 from ...calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
 from ...errors import InvalidOption, InvalidPayload
 from ..declarations import queue_of

@@ -15,7 +15,7 @@ from weakref import WeakSet
 
 from ...calls import Calls, Execute
 from ...calls.atomic import SHORT_LOCK_TIMEOUT
-from ...calls.batches import BATCH_SIZE, pause_after
+from ...calls.chunks import BATCH_SIZE, pause_after
 from ...calls.schedule_query import next_run_query
 from ...calls.transaction import Transaction
 from ...consume.scheduler import Scheduler

@@ -27,7 +27,7 @@ _QUERY_CANCELED = "57014"  # the SQLSTATE that a statement_timeout raises
 _LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
 
 
-def in_batches(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]) -> Iterator[T]:
+def in_chunks(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]) -> Iterator[T]:
     """Call `batch(n)` and yield its result, until `size` says that a batch was smaller than n."""
     n = BATCH_SIZE
     while True:
@@ -62,17 +62,17 @@ def pause_after(calls: Calls, elapsed_s: float) -> float:
 
 def sweep(calls: Calls, execute: Execute, queue: str) -> Iterator[tuple[int, int]]:
     """Sweep a queue. Yields how many jobs each batch expired and pruned."""
-    return in_batches(calls, lambda n: execute(calls.sweep_expired(queue, n)), max)
+    return in_chunks(calls, lambda n: execute(calls.sweep_expired(queue, n)), max)
 
 
 def trim(calls: Calls, execute: Execute, stream: str, event_offset: int | None) -> Iterator[int]:
     """Trim a stream. Yields how many events each batch deleted."""
-    return in_batches(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
+    return in_chunks(calls, lambda n: execute(calls.trim_stream(stream, event_offset, n)), int)
 
 
 def in_steps(calls: Calls, execute: Execute, step: Step) -> Iterator[int]:
     """Repeat `step` until it is done. Yields how many rows each step deleted, even if 0."""
-    for deleted, done in in_batches(calls, lambda n: execute(step(n)), lambda _: BATCH_SIZE):
+    for deleted, done in in_chunks(calls, lambda n: execute(step(n)), lambda _: BATCH_SIZE):
         yield deleted
         if done:
             return

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.calls import batches, postgres, sqlite
+from alkstore.calls import chunks, postgres, sqlite
 from alkstore.ops.bulk import change_in_batches
 from tests.python.helpers.batches import (
     bury,
@@ -96,15 +96,15 @@ def test_another_sqlite_writer_can_write_in_every_pause(sqlite_path, monkeypatch
         closing(sqlite3.connect(sqlite_path, timeout=0, isolation_level=None)) as other,
     ):
         store.stream("s").publish_batch(range(7))
-        monkeypatch.setattr(batches, "time", SimpleNamespace(monotonic=lambda: 0, sleep=write))
+        monkeypatch.setattr(chunks, "time", SimpleNamespace(monotonic=lambda: 0, sleep=write))
         assert store.stream("s").trim_to(7) == 7
         assert len(store.queue("other").claim_batch("w", 9)) == 2
 
 
 def test_only_sqlite_pauses_and_no_longer_than_a_waiting_writer_needs():
-    assert batches.pause_after(postgres, 5.0) == 0
-    assert batches.pause_after(sqlite, 0.01) == pytest.approx(0.012)
-    assert batches.pause_after(sqlite, 5.0) == pytest.approx(0.102)
+    assert chunks.pause_after(postgres, 5.0) == 0
+    assert chunks.pause_after(sqlite, 0.01) == pytest.approx(0.012)
+    assert chunks.pause_after(sqlite, 5.0) == pytest.approx(0.102)
 
 
 def busy(cause):
@@ -140,5 +140,5 @@ def test_busy_is_raised_if_a_smaller_batch_cannot_help(monkeypatch, cause, sizes
         raise busy(cause)
 
     with pytest.raises(alkstore.Busy):
-        list(batches.in_batches(postgres, batch, int))
+        list(chunks.in_chunks(postgres, batch, int))
     assert tried == sizes
