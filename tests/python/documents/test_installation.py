@@ -1,4 +1,4 @@
-"""The commands in docs/guides/installation.md work. Its SQL is run by test_postgres.py."""
+"""The commands in the two pages on installing work. Their SQL is run by test_postgres.py."""
 
 from __future__ import annotations
 
@@ -7,6 +7,7 @@ import shlex
 import sqlite3
 import tomllib
 from contextlib import closing
+from pathlib import Path
 
 import pytest
 from packaging.requirements import Requirement
@@ -15,15 +16,18 @@ import alkstore
 from alkstore.engines.installers import SCHEMA_VERSION
 from tests.harness import releases
 from tests.python.helpers import commands
-from tests.python.helpers.manual import BLOCK, ROOT, URL, blocks, run
+from tests.python.helpers.manual import BLOCK, QUICKSTART, ROOT, URL, blocks, run
 from tests.python.helpers.manual import checkout as checkout
 
 pytestmark = pytest.mark.slow
 
-PAGE = (ROOT / "docs/guides/installation.md").read_text()
+PAGE = "".join(
+    (ROOT / "docs" / name).read_text()
+    for name in ("guides/installation.md", "operations/postgres-installation.md")
+)
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]
 # The PGOPTIONS example needs an administrator role: see postgres/test_without_superuser.py.
-PIP, INSTALL, PLAIN_SQL, PIPE, _PGOPTIONS, OTHER_SCHEMA = blocks(PAGE, "sh")
+VENV, PIP, INSTALL, PLAIN_SQL, PIPE, _PGOPTIONS, OTHER_SCHEMA = blocks(PAGE, "sh")
 
 
 def test_every_block_is_in_a_tested_language() -> None:
@@ -34,6 +38,12 @@ def test_every_block_is_in_a_tested_language() -> None:
 def test_the_table_lists_every_extra() -> None:
     cells = re.findall(r"^\| (`.*?) \|", PAGE, re.MULTILINE)
     assert set(re.findall(r"`(.*?)`", " ".join(cells))) == set(PROJECT["optional-dependencies"])
+
+
+@pytest.mark.usefixtures("checkout")
+def test_pip_runs_in_a_new_virtual_environment() -> None:
+    assert blocks(QUICKSTART, "sh")[0].startswith(VENV.strip())
+    assert run(f"{VENV}command -v pip") == f"{Path.cwd()}/.venv/bin/pip\n"
 
 
 @pytest.mark.parametrize("line", PIP.splitlines())

@@ -11,7 +11,7 @@ import pytest
 
 import alkstore
 from alkstore.testing import enqueued
-from tests.python.documents.guides import granted, loaded, read
+from tests.python.documents.guides import granted, loaded, read, section
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.manual import blocks, checkout, run, run_with_log
 from tests.python.helpers.waiting import until
@@ -23,18 +23,16 @@ __all__ = ["checkout"]  # the fixture
 
 # The last two sql blocks run in postgres/test_fire_without_runner.py.
 PAGE = read("guides/periodic-jobs", "python", "sh", "sql")
+REPAIR = section("reference/tasks", "Repair schedules after a task changes")
 
 
-def test_the_sql_creates_an_interval_and_a_calendar(target: str, engine: str) -> None:
+def test_the_sql_creates_an_interval(target: str, engine: str) -> None:
     with granted(PAGE, target) as url, alkstore.open(url) as store:
-        for statement in blocks(PAGE, "sql")[engine == "sqlite" : 4 : 2] * 2:
-            execute(store, statement)
+        for _ in range(2):
+            execute(store, blocks(PAGE, "sql")[engine == "sqlite"])
         prefix = "alkstore_" if engine == "sqlite" else "alkstore."
         schedules = execute(store, f"SELECT name, spec, queue FROM {prefix}schedules ORDER BY name")
-        assert schedules == [("digest", "@every 1h", "emails"), ("invoices", "monthly", "billing")]
-        runs = execute(store, f"SELECT payload ->> 'month' FROM {prefix}planned_runs")
-        assert len(runs) > 64
-        assert {month[-3:] for (month,) in runs} == {"-01"}
+        assert schedules == [("digest", "@every 1h", "emails")]
 
 
 def test_the_worker_runs_each_periodic_task_when_it_is_due(tmp_path: Path) -> None:
@@ -105,7 +103,7 @@ def test_a_customer_gets_a_schedule_in_their_time_zone(target: str) -> None:
 
 @pytest.mark.usefixtures("clock")
 def test_the_repair_moves_a_schedule_to_the_changed_task(target: str) -> None:
-    with loaded(PAGE, target) as page:
+    with loaded(PAGE + REPAIR, target) as page:
         page.subscribe(7, "Asia/Tokyo")
         assert page.after_deploy() == 1
         [found] = page.summary.get_schedules()

@@ -18,6 +18,7 @@ pytestmark = pytest.mark.slow
 
 PAGES = (
     "guides/installation.md",
+    "operations/postgres-installation.md",
     "operations/roles.md",
     "operations/postgres.md",
     "operations/backups.md",

@@ -24,6 +24,7 @@ from tests.python.helpers.manual import (
     README,
     ROOT,
     URL,
+    anchors,
     blocks,
     lines,
     run,
@@ -129,8 +130,7 @@ def test_links_and_anchors_resolve(document: Path) -> None:
         target = document.parent / path if path else document
         assert target.exists(), link
         if anchor:
-            headings = re.findall(r"^#+ (.*)$", target.read_text(), re.MULTILINE)
-            assert anchor in [re.sub(r"[^\w -]", "", h).lower().replace(" ", "-") for h in headings]
+            assert anchor in anchors(target), link
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: path.name)

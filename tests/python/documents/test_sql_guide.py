@@ -8,7 +8,7 @@ import pytest
 from tests.python.documents.guides import AT_ONCE, at_once, for_engine, granted, read, run_sql
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.manual import blocks
-from tests.python.helpers.workers import count, is_gone
+from tests.python.helpers.workers import count, execute, is_gone
 
 pytestmark = pytest.mark.slow
 
@@ -22,6 +22,7 @@ RECIPES = {
 del RECIPES["Sweep everything"]
 [DEBOUNCE] = RECIPES.pop("Debounce a job")
 [TRIGGER] = RECIPES.pop("Debounce from a trigger")
+[CALENDAR] = RECIPES.pop("Schedule jobs by a calendar")
 CREATE_BATCH, CANCEL_BATCH = RECIPES.pop("Cancel a nested batch")
 
 # The last line of a statement, and the result that it shows. A function's body is indented.
@@ -51,6 +52,16 @@ def claim(store, queue):
 def test_a_recipe_returns_what_is_shown(check, heading):
     for block in RECIPES[heading]:
         check(block)
+
+
+def test_the_calendar_plans_the_first_of_each_month(store, engine, target):
+    run_sql(CALENDAR, target, 2 * for_engine(engine, CALENDAR))
+    prefix = "alkstore_" if engine == "sqlite" else "alkstore."
+    schedules = execute(store, f"SELECT name, spec, queue FROM {prefix}schedules")
+    assert schedules == [("invoices", "monthly", "billing")]
+    runs = execute(store, f"SELECT payload ->> 'month' FROM {prefix}planned_runs")
+    assert len(runs) > 64
+    assert {month[-3:] for (month,) in runs} == {"-01"}
 
 
 # -- Debouncing

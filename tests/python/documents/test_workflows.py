@@ -57,6 +57,18 @@ def test_a_batch_that_is_cancelled_for_good_leaves_nothing_to_revive(target, sto
     assert (parents.get_job(job_id), rows.claim_one("w")) == (None, None)
 
 
+def test_a_split_batch_and_bulk_enqueue_add_each_row_once(page: ModuleType, store: Store) -> None:
+    drain(page.app)
+    parts = page.split(25, size=10)
+    job_id = page.import_as_batch(7, parts)
+    assert drain(page.app, queues=["default"]) == 3  # the parts, but not yet their parent
+    page.import_in_bulk(parts)
+    assert [payload["args"][0] for payload in enqueued(store, "rows")] == [*range(25)] * 2
+    drain(page.app)
+    status = page.finish.get_status(job_id)
+    assert (status.state, status.batch.succeeded) == ("succeeded", 28)
+
+
 def test_the_counts_survive_json(page: ModuleType) -> None:
     counts = {"remaining": 200, "dead": 0, "cancelled": 0, "total": 200, "succeeded": 0}
     for text in (

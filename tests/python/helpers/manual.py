@@ -35,6 +35,11 @@ def blocks(page: str, kind: str) -> list[str]:
     return [text for found, text in BLOCK.findall(page) if found == kind]
 
 
+def anchors(page: Path) -> list[str]:
+    headings = re.findall(r"^#+ (.*)$", page.read_text(), re.MULTILINE)
+    return [re.sub(r"[^\w -]", "", heading).lower().replace(" ", "-") for heading in headings]
+
+
 @pytest.fixture
 def checkout(tmp_path: Path, empty_pg_url: str, monkeypatch: pytest.MonkeyPatch) -> Path:
     """A directory like a checkout's root, with psql and the alkstore command ready to use."""

@@ -23,7 +23,7 @@ pytestmark = pytest.mark.slow
 ROOT = Path(__file__).parents[4]
 PAGES = "".join(
     (ROOT / "docs" / name).read_text(encoding="utf-8")
-    for name in ("guides/installation.md", "operations/roles.md")
+    for name in ("operations/postgres-installation.md", "operations/roles.md")
 )
 UNINSTALL = (ROOT / "sql/postgres/uninstall.sql").read_text(encoding="utf-8")
 INSTALL = "-- Run the installer here.\n"
