@@ -71,7 +71,7 @@ def test_the_readme_example_runs_a_task(
     engine: str, empty_pg_url: str, capfd: pytest.CaptureFixture[str]
 ) -> None:
     save_app(README, "app.db" if engine == "sqlite" else empty_pg_url)
-    _make, setup, commands = blocks(README, "sh")
+    _make, _venv, setup, commands = blocks(README, "sh")
     loop, task = blocks(README, "sql")
     if engine == "postgres":
         [install] = re.findall("^alkstore install .*", setup, re.MULTILINE)
