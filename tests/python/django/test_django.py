@@ -10,9 +10,8 @@ import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import closing, suppress
+from contextlib import closing
 from pathlib import Path
-from urllib.error import URLError
 from urllib.request import urlopen
 
 import psycopg
@@ -25,7 +24,14 @@ from tests.harness.features import data_preserved, use_every_feature
 from tests.harness.releases import installer, releases
 from tests.harness.server import free_port
 from tests.python.helpers.case_files import run_cases
-from tests.python.helpers.django_example import EXAMPLE, Manage, output, running
+from tests.python.helpers.django_example import (
+    EXAMPLE,
+    Manage,
+    end_sessions,
+    is_listening,
+    output,
+    running,
+)
 from tests.python.helpers.django_example import database as database
 from tests.python.helpers.django_example import manage as manage
 from tests.python.helpers.django_example import python as python
@@ -77,7 +83,7 @@ def manage_as(manage: Manage, database: str) -> Iterator[Manage]:
     with closing(Roles(database)) as roles:
         yield command
         roles.owner.close()
-        roles.owner = psycopg.connect(database, autocommit=True)  # `restart` may have ended it
+        roles.owner = psycopg.connect(database, autocommit=True)  # its session may have ended
 
 
 @pytest.mark.slow
@@ -87,39 +93,31 @@ def test_the_worker_runs_tasks_and_schedules_and_reconnects(
 ) -> None:
     port = free_port()
 
-    def order(email: str) -> int | None:
-        data = f"email={email}".encode()
-        with suppress(URLError), urlopen(f"http://127.0.0.1:{port}/order", data) as answer:
+    def order(email: str) -> int:
+        with urlopen(f"http://127.0.0.1:{port}/order", f"email={email}".encode()) as answer:
             return int(json.load(answer)["order"])
-        return None
 
     output(manage("migrate"))
     with alkstore.open(database) as store:
         store.schedule("report", "@every 1s", "reports", "due")
-    shop = running(manage_as("producer", "runserver", "--noreload", str(port)))
+    # With threads, the server would keep no connection from one request to the next.
+    shop = running(manage_as("producer", "runserver", "--noreload", "--nothreading", str(port)))
     with shop, running(manage_as("operator", "alkstore_worker")) as worker:
         assert worker.stdout is not None
         assert worker.stdout.readline().endswith(" started; queues: default, emails\n")
-        assert until(lambda: order("ada@example.org")) == 1
+        until(lambda: is_listening(port))
+        assert order("ada@example.org") == 1
         assert worker.stdout.readline() == "Sending confirmation to ada@example.org\n"
         if "://" in database:
             with alkstore.open(database) as store:  # an interrupted task would print again
                 until(lambda: store.queue("emails").next_due() is None)
-            restart(database)
-        assert until(lambda: order("bob@example.org")) == 2
+            end_sessions(database)
+        assert order("bob@example.org") == 2
         assert worker.stdout.readline() == "Sending confirmation to bob@example.org\n"
         with alkstore.open(database) as store:
             assert until(lambda: enqueued(store, "reports"))[0] == "due"
         worker.send_signal(signal.SIGTERM)
         assert worker.wait(timeout=60) == 0
-
-
-def restart(database: str) -> None:
-    """Terminate all other connections, as a server restart would."""
-    with psycopg.connect(database, autocommit=True) as connection:
-        connection.execute("""
-            SELECT pg_terminate_backend(pid) FROM pg_stat_activity
-            WHERE datname = current_database() AND pid <> pg_backend_pid()""")
 
 
 @pytest.mark.slow

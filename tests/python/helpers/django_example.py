@@ -2,15 +2,18 @@
 
 from __future__ import annotations
 
+import socket
 import subprocess
 import sys
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 
+import psycopg
 import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 from tests.harness.pythons import ROOT, environment
+from tests.python.helpers.waiting import until
 
 EXAMPLE = ROOT / "examples" / "django"
 
@@ -60,3 +63,17 @@ def running(command: list[str]) -> Iterator[subprocess.Popen[str]]:
             yield process
         finally:
             process.kill()
+
+
+def is_listening(port: int) -> bool:
+    with socket.socket() as client:
+        return client.connect_ex(("127.0.0.1", port)) == 0
+
+
+def end_sessions(database: str) -> None:
+    """Terminate all other connections, as a restart would, and wait until they have ended."""
+    others = "FROM pg_stat_activity WHERE datname = current_database() AND pid <> pg_backend_pid()"
+    with psycopg.connect(database, autocommit=True) as connection:
+        ended = connection.execute(f"SELECT pid, pg_terminate_backend(pid) {others}").fetchall()
+        remaining = f"SELECT {others} AND pid = ANY (%s)"
+        until(lambda: not connection.execute(remaining, [[pid for pid, _ in ended]]).fetchall())
