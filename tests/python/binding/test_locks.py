@@ -6,6 +6,7 @@ import asyncio
 import logging
 import threading
 import time
+from functools import partial, wraps
 from typing import Any, cast
 
 import psycopg
@@ -14,6 +15,7 @@ import pytest
 import alkstore
 from alkstore import InvalidName, InvalidOption, Lock, LockHeld, LockLost, Store, StoreClosed
 from tests.python.helpers.clock import Clock
+from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
@@ -253,6 +255,48 @@ def test_a_lock_as_a_decorator_is_held_during_every_call(store: Store, engine: s
     [first], [second] = holders(), holders()
     assert first != second
     assert owners(store, engine) == []
+
+
+async def coroutine(*_: Any) -> None: ...
+
+
+def generator(*_: Any) -> Any:
+    yield
+
+
+async def async_generator(*_: Any) -> Any:
+    yield
+
+
+@on_sqlite
+def test_a_sync_lock_refuses_to_decorate_code_that_runs_after_the_call(store: Store) -> None:
+    for function in (coroutine, generator, async_generator):
+        instance = type("Callable", (), {"__call__": function})()
+        for each in (function, instance, instance.__call__):
+            for decorated in (each, partial(each, 1)):
+                with pytest.raises(TypeError, match=r"released before .*: take it in a `with`"):
+                    store.lock("l", 60)(decorated)
+
+
+@on_sqlite
+def test_a_sync_lock_decorates_any_callable_that_runs_during_the_call(store: Store) -> None:
+    @wraps(coroutine)  # as a decorator that runs a coroutine function to its end does
+    def is_free(*_: Any) -> bool:
+        return store.acquire_lock("l", "another", 60)
+
+    lock, instance = store.lock("l", 60), type("Callable", (), {"__call__": is_free})()
+    assert [lock(each)() for each in (is_free, partial(is_free, 1), instance)] == [False] * 3
+    assert lock(is_free).__wrapped__ is is_free
+
+
+def test_an_async_lock_never_lets_a_generator_run_without_it(sqlite_path: Any) -> None:
+    async def main() -> None:
+        async with alkstore.open_async(str(sqlite_path)) as store:
+            for function in (generator, async_generator):
+                with pytest.raises(TypeError, match="await"):
+                    await store.lock("l", 60)(function)()
+
+    asyncio.run(main())
 
 
 def test_an_async_lock_decorates_a_coroutine_function_and_checks_its_arguments_at_once(
