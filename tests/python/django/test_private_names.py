@@ -6,7 +6,7 @@ import subprocess
 import pytest
 
 import alkstore
-from tests.python.helpers.django_example import database, manage, python
+from tests.python.helpers.django_example import database, manage, output, python
 from tests.python.helpers.tiers import on_sqlite
 
 __all__ = ["database", "manage", "python"]  # fixtures
@@ -45,3 +45,28 @@ def test_a_renamed_name_stops_the_worker_before_its_first_claim(manage, python, 
         assert done.returncode == 1
         assert re.search(rf"attribute {name}, which (django|asgiref)\w* \d+\.\d+", done.stderr)
         assert store.queue("default").get_job(job_id).attempts == 0
+
+
+IN_RUNNING_LOOP = """
+import asyncio, os
+os.environ.update(DJANGO_SETTINGS_MODULE="settings", DJANGO_ALLOW_ASYNC_UNSAFE="1")
+import django, settings
+settings.ALKSTORE_LIFESPANS = ["contextlib.nullcontext"]
+django.setup()
+from django.core.management import call_command
+from shop.tasks import report
+
+async def main():
+    report.enqueue()
+    call_command("alkstore_worker", "--burst", "--no-recovery")
+
+asyncio.run(main())
+"""
+
+
+@pytest.mark.slow
+@on_sqlite
+def test_the_check_works_in_a_thread_with_a_running_loop(manage, python):
+    """Playwright's sync API leaves a loop running in the thread of a test."""
+    output(manage("migrate"))
+    assert "Unconfirmed orders: 0" in output([python, "-c", IN_RUNNING_LOOP])
