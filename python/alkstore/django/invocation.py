@@ -19,7 +19,10 @@ DEFAULT_LAUNCHER = "python manage.py"  # for a server or call_command(), which h
 def through_manage_py(
     launcher: str = DEFAULT_LAUNCHER, pythonpath: str | None = None
 ) -> AbstractContextManager[None]:
-    """Name the settings too, because those of a server can differ from the default of manage.py."""
+    """Make printed commands start with manage.py and --settings.
+
+    The option is needed because a server's settings can differ from the default.
+    """
     options = {"settings": settings.SETTINGS_MODULE, "pythonpath": pythonpath}
     return in_project(launcher, quoted_options(options))
 
