@@ -90,10 +90,10 @@ def test_every_call_is_in_the_core_or_one_of_five_layers(
 def test_the_opening_loop_acknowledges_a_job(engine: str, installation: Installation) -> None:
     connection, entries = installation
     loops = blocks(sql_reference.page(entries), "sql")[0].split("-- SQLite")
-    enqueue, claim, ack, _ = loops[engine == "sqlite"].split(";")
-    assert connection.execute(enqueue).fetchall() == [(1,)]
-    assert len(connection.execute(claim).fetchall()) == 1
-    assert connection.execute(ack).fetchall() == [(1,)]
+    *statements, _ = loops[engine == "sqlite"].split(";")
+    results = {each: connection.execute(each).fetchall() for each in statements}
+    enqueue, claim, ack = (each for each in statements if results[each])
+    assert (results[enqueue], len(results[claim]), results[ack]) == ([(1,)], 1, [(1,)])
     assert connection.execute(claim).fetchall() == ([] if engine == "postgres" else [("[]",)])
 
 
