@@ -4,18 +4,22 @@ import enum
 import json
 import math
 import sys
+from collections import OrderedDict, defaultdict
+from collections.abc import Iterable, Mapping, Sequence
 from contextlib import contextmanager, nullcontext
 from decimal import Decimal
+from functools import reduce
 from itertools import permutations
-from typing import Annotated, Any, Literal, Optional
+from typing import Annotated, Any, Literal, NewType, Optional
 from uuid import UUID
 
 import pytest
-from pydantic import BaseModel, Field, StrictInt
+from pydantic import AfterValidator, BaseModel, Field, StrictInt
+from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload
 from alkstore.tasks import App, arguments, current_job
-from alkstore.tasks.arguments import Parameters, difference
+from alkstore.tasks.arguments import Parameters, ReturnValue, difference
 from alkstore.testing import drain, enqueued
 
 ID = UUID("12345678-1234-5678-1234-567812345678")
@@ -32,6 +36,10 @@ class Kind(enum.StrEnum):
 class Item(BaseModel):
     price: Decimal
     weight: float = 0.0
+
+
+class Point(TypedDict):
+    a: int
 
 
 def subclassed(value, *args):
@@ -67,32 +75,110 @@ TEXTS = [
 ]
 
 
+def nested(levels):
+    return reduce(lambda inner, _: [inner], range(levels), 1)
+
+
+def containing_itself():
+    items, fields = [1], {"a": 1}
+    items += items, items
+    fields["b"] = [fields]
+    return items, fields
+
+
+DOUBLED = Annotated[int, AfterValidator(lambda number: 2 * number)]
+CONTAINER_ANNOTATIONS = [
+    *(Any, list, dict, list[Any], dict[str, Any], dict[Any, Any], list | None, None | dict),
+    *(list[each] for each in (*SCALARS, None, Decimal, Size, Kind, Item, DOUBLED, Literal[1])),
+    *(list[first | second] for first, second in permutations(SCALARS, 2)),
+    *(dict[key, int] for key in (str, int, UUID, Kind, Annotated[str, Field(max_length=0)])),
+    *(list[list[str]], list[dict | None], dict[str, list[int] | None], dict[str, float]),
+    *(list[int] | str, list[str] | list[UUID], dict | Item, list | dict | None, list[int, str]),
+    *(Annotated[list[int], Field(min_length=2)], Annotated[dict, AfterValidator(lambda _: {})]),
+    *(tuple[int, ...], set[int], Sequence[int], Iterable[int], Mapping[str, int], Point),
+    *(OrderedDict[str, int], NewType("Ids", list[int]), int, object),
+]
+KEYS = ["", "ü😀", "\0", "\ud800", 1, 1.5, True, None, (1,), ID, Kind.BOOK, subclassed("a")]
+CONTAINERS = [
+    *(each for v in (*VALUES, 10**5000) for each in ([v], [[v]], {"a": v}, {"a": [1, v]})),
+    *({key: 1} for key in KEYS),
+    *([], {}, [{}], {"b": 1, "a": None}, {"1": 1, 1: 2}, dict.fromkeys("\ud83d\ude00")),
+    *((1,), {1}, OrderedDict(a=1), defaultdict(int, a=1), [iter([1])]),
+    *(subclassed([1]), subclassed({"a": 1}), [subclassed([1])], [subclassed({"a": 1})]),
+    *map(nested, (19, 20, 21, 199, 200)),
+    *containing_itself(),
+    [["shared"]] * 2,
+    {"price": "1.5", "weight": 1.5},
+]
+
+
 def parameters_of(annotation):
     def function(value): ...
 
-    function.__annotations__ = {"value": annotation}
+    function.__annotations__ = {"value": annotation, "return": annotation}
     return Parameters("task", function, {})
+
+
+def without_shortcuts(annotation, monkeypatch):
+    with monkeypatch.context() as patch:
+        patch.setattr(arguments, "scalar_types", lambda hint: ())
+        parameters = parameters_of(annotation)
+        for name in ("value", "return"):
+            parameters._codec(name)._plain_json.copy = lambda value: None
+    return parameters
+
+
+def types_in(value):
+    """`repr` does not show most subclasses."""
+    items = [*value, *value.values()] if isinstance(value, dict) else value
+    return [type(value), *map(types_in, items if isinstance(items, list) else ())]
 
 
 def outcome(function, *args):
     try:
         [value], _ = function(*args)
+        return types_in(value), repr(value)
     except (InvalidPayload, ValueError) as error:  # Python cannot print the largest int
         return type(error), str(error)
-    return type(value), repr(value)
 
 
 @pytest.mark.parametrize("annotation", ANNOTATIONS, ids=str)
 def test_shortcuts_give_the_same_payloads_values_and_errors(annotation, monkeypatch):
-    quick = parameters_of(annotation)
-    monkeypatch.setattr(arguments, "scalar_types", lambda hint: ())
-    general = parameters_of(annotation)
+    quick, general = parameters_of(annotation), without_shortcuts(annotation, monkeypatch)
     for value in (*VALUES, 10**5000):
         assert outcome(quick.encode, [value], {}) == outcome(general.encode, [value], {})
     for text in TEXTS:
         payload = f' {{"args": [{text}]}}\n'
         expected = outcome(general.restore, payload)
         assert outcome(quick.restore, payload, json.loads(payload)) == expected, text
+
+
+@pytest.mark.parametrize("annotation", CONTAINER_ANNOTATIONS, ids=lambda each: str(each)[:40])
+def test_lists_and_dicts_give_the_same_payloads_and_errors(annotation, monkeypatch):
+    quick, general = parameters_of(annotation), without_shortcuts(annotation, monkeypatch)
+    for value in CONTAINERS:
+        assert outcome(quick.encode, [value], {}) == outcome(general.encode, [value], {})
+
+
+@pytest.mark.parametrize("annotation", [Any, dict, list[int]], ids=str)
+def test_lists_and_dicts_give_the_same_results(annotation, monkeypatch):
+    def encode(parameters, value):
+        return [ReturnValue(parameters).encode(value)], {}
+
+    quick, general = parameters_of(annotation), without_shortcuts(annotation, monkeypatch)
+    for value in CONTAINERS:
+        assert outcome(encode, quick, value) == outcome(encode, general, value)
+
+
+@pytest.mark.parametrize("annotation", [Any, dict, None | dict[str, list[list[int]]]], ids=str)
+def test_plain_json_is_copied_without_pydantic(annotation):
+    parameters, value = parameters_of(annotation), {"ids": [[1, 2]]}
+    result = ReturnValue(parameters)
+    del parameters._codec("value")._adapter, result.resolve()._adapter
+    [argument], _ = parameters.encode([value], {})
+    copies = [argument, result.resolve().encode("result", value)]
+    value["ids"][0].clear()
+    assert copies == [{"ids": [[1, 2]]}] * 2
 
 
 def test_ordinary_arguments_bypass_pydantic():
