@@ -164,7 +164,7 @@ def own_database(peer: Peer, stack: ExitStack) -> Database:
 
 
 def summary_rows(results: Results) -> Iterator[list[object]]:
-    """Compare alkstore with the best rival in each metric, in bold if alkstore trails."""
+    """Compare alkstore with the best rival in each metric, in bold if it always trails."""
     for metric, samples in results.items():
         if metric in (metrics.P95_LATENCY, metrics.IDEAL_WAIT):
             continue
@@ -175,7 +175,8 @@ def summary_rows(results: Results) -> Iterator[list[object]]:
         else:
             leads = {peer: rivals.advantages(metric, ours, each) for peer, each in others.items()}
             rival, lead = min(leads.items(), key=lambda item: median(item[1]))
-            verdict = f"**{ratio(lead)}**" if median(lead) < 1 else ratio(lead)
+            trails = round(max(lead), 2) < 1  # as printed
+            verdict = f"**{ratio(lead)}**" if trails else ratio(lead)
         yield [
             f"{metric.title}, {metric.unit}",
             report.short(median(ours.values())),

@@ -2,7 +2,7 @@
 
     python -m bench footprint    # about two minutes; rewrites its table in bench/README.md
 
-Each row compares an operation with a baseline, in new processes and in interleaved rounds. The
+Most rows compare an operation with a baseline, in new processes and in interleaved rounds. The
 Django project has the apps auth, contenttypes and sessions, and no middleware.
 """
 
@@ -24,7 +24,6 @@ import alkstore
 from bench.comparison import installation
 from bench.harness import options, report
 from bench.harness.rounds import interleave, ratio
-from tests.harness import releases
 
 REUSING = "alkstore.django.sqlite3"
 
@@ -64,12 +63,9 @@ class Project(NamedTuple):
         return float(result.stdout)
 
 
-class Rename(NamedTuple):
-    release: str | None = None
-
+class Rename:
     def cpu_s(self, repetitions: int) -> float:
-        release = self.release
-        sql = releases.installer(release, "sqlite") if release else alkstore.installer("sqlite")
+        sql = alkstore.installer("sqlite")
         renames = max(1, repetitions // 100)  # each costs as much as hundreds of requests
         with closing(sqlite3.connect(":memory:")) as connection:
             connection.executescript(f"CREATE TABLE t0 (id); {sql}")
@@ -82,8 +78,8 @@ class Rename(NamedTuple):
 class Row(NamedTuple):
     title: str
     case: Project | Rename
-    baseline_title: str
-    baseline: Project | Rename
+    baseline_title: str = "-"
+    baseline: Project | None = None
 
 
 def to_no_queue(title: str, case: Project) -> Row:
@@ -98,19 +94,19 @@ ROWS = [
     Row("Django task", Project("task"), "`CONN_MAX_AGE=600`", Project("task", conn_max_age=600)),
     to_no_queue("First `migrate`", Project("migrate")),
     to_no_queue("Creating a test database", Project("test")),
-    Row("Renaming a table", Rename(), "alkstore 0.17.0", Rename("0.17.0")),
+    Row("Renaming a table", Rename()),
 ]
 
 
 def table(rounds: int, repetitions: int) -> str:
-    cases = [case for row in ROWS for case in (row.case, row.baseline)]
+    cases = [case for row in ROWS for case in (row.case, row.baseline) if case]
     results = interleave(cases, lambda case: case.cpu_s(repetitions), rounds)
     lines = [
         [
             row.title,
             report.short(median(results[row.case]) * 1000),
             row.baseline_title,
-            ratio(results[row.case], results[row.baseline]),
+            ratio(results[row.case], results[row.baseline]) if row.baseline else "-",
         ]
         for row in ROWS
     ]

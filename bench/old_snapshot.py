@@ -90,4 +90,4 @@ def main() -> None:
     header = [f"Pages read on PostgreSQL {server.major}", "no snapshot", "held snapshot"]
     table = report.table(header, ([title, *counts] for title, counts in pages.items()))
     print(table)
-    report.publish("old-snapshot", table, to_page=True)
+    report.publish("old-snapshot", f"{table}\n\nCounted with {report.RELEASE}.", to_page=True)

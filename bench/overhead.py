@@ -119,5 +119,5 @@ def main() -> None:
                 rows.append([f"{title}: {case.lower()}", *ratios])
     title = f"Ratio to {args.against or 'no settings'}"
     header = [title, "`ack`", "`claim` and `ack`", "100 claimed and settled"]
-    print(text := report.table(header, rows))
+    print(text := f"{report.table(header, rows)}\n\nCounted with {report.RELEASE}.")
     report.publish("overhead", text, to_page=not (args.engine or args.against))

@@ -4,8 +4,8 @@
     python -m bench workloads --engine sqlite --rounds 2 queues retries
     python -m bench workloads --against 0.8.1                        # ratios to that release
 
-Each rate is divided by the rate of plain jobs in the same round. A run of all workloads on both
-engines rewrites the table in bench/README.md.
+Each rate is divided by the rate of plain jobs in the same round. A run of the default workloads
+on both engines rewrites the table in bench/README.md.
 """
 
 from __future__ import annotations
@@ -31,6 +31,7 @@ WORKLOADS = {
     "prefetched": "1,000 serial keys, with `prefetch_keys`",
     "coroutines": "Coroutine handlers",
 }
+COMPARED = ("queues", "retries")  # `python -m bench compare` publishes these
 JOBS = {"serial": 12_000, "prefetched": 24_000, "idle": 0}
 DEFAULT_JOBS = 60_000
 IDLE_S = 20  # a multiple of the polling and check-in intervals
@@ -124,13 +125,14 @@ def idle(databases: list[Database], rounds: int, scale: float) -> str:
 def main() -> None:
     known = [*WORKLOADS, "idle"]
     parser = options.parser(__doc__, rounds=4, engine=True)
-    parser.add_argument("workloads", nargs="*", help=f"any of: {', '.join(known)} (all)")
+    choices = f"any of: {', '.join(known)} (all but {' and '.join(COMPARED)}; all with --against)"
+    parser.add_argument("workloads", nargs="*", help=choices)
     parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
     parser.add_argument("--against", choices=releases.all_releases(), help="compare with a release")
     args = parser.parse_intermixed_args()
     if unknown := sorted(set(args.workloads) - set(known)):
         parser.error(f"unknown workload {unknown[0]!r}; choose from {', '.join(known)}")
-    workloads = args.workloads or known
+    workloads = args.workloads or [name for name in known if args.against or name not in COMPARED]
     rounds, scale = (1, 0.1) if args.quick else (args.rounds, 1)
     complete = not (args.workloads or args.engine or args.quick or args.against)
 

@@ -50,7 +50,7 @@ def conditions() -> str:
     """Return the date, the hardware and the runtimes of the contestants."""
     found = FOLDER.glob(_NODE)
     node = "".join(f", Node.js {run(each, '--version').removeprefix('v')}" for each in found)
-    return report.conditions(PYTHON) + node
+    return report.setting(PYTHON) + node
 
 
 def install(peer: Peer) -> str:

@@ -86,7 +86,7 @@ def score(jobs: Sequence[Job], handlers: int) -> dict[Metric, float]:
     late = [wait > best + LATE_S for wait, best in zip(waits, ideal, strict=True)]
     return {
         MEAN_WAIT: 1000 * fmean(waits),
-        IDEAL_WAIT: 1000 * fmean(ideal),
+        IDEAL_WAIT: round(1000 * fmean(ideal), 2),
         LATE: 100 * fmean(late),
     }
 

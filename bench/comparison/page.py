@@ -8,20 +8,20 @@ import alkstore
 from bench.comparison.installation import conditions
 from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, HEADLINES, RANKED, Metric, Results
 from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
-from bench.harness.report import short, table
+from bench.harness.report import RELEASE, short, table
 from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
 
-RATIO_HEADER = ["Above 1 is better", "rival", "alkstore", "alkstore tasks", "rounds"]
+RATIO_HEADER = ["Measurement", "rival", "alkstore", "alkstore tasks", "rounds"]
 
 
 def summary(engines: dict[str, Results]) -> str:
     """Return the main ratios, which `markdown` leaves out."""
     tables = (
-        f"## On {title}\n\n{table(RATIO_HEADER, ratio_rows(results, HEADLINES))}"
+        f"## On {title}\n\n{ratio_table(ratio_rows(results, HEADLINES))}"
         for title, results in engines.items()
     )
-    return "\n\n".join([f"{conditions()}.", *tables])
+    return "\n\n".join([f"{conditions()}, {RELEASE}.", *tables])
 
 
 def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
@@ -34,7 +34,7 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
         peers = list({peer: None for by_peer in results.values() for peer in by_peer})
         parts.append(f"## On {title}")
         if rows := ratio_rows(results, [metric for metric in RANKED if metric not in HEADLINES]):
-            parts.append(table(RATIO_HEADER, rows))
+            parts.append(ratio_table(rows))
         for group in GROUPS:
             if metrics := [metric for metric in group if metric in results]:
                 entrants = [peer for peer in peers if peer.django == (group is DJANGO)]
@@ -67,6 +67,10 @@ def held_jobs_table(results: Results, peers: list[Peer]) -> str:
         [peer.name, peer.holds.format(prefetch=prefetch), cell(peaks.get(peer))] for peer in peers
     ]
     return table(["Jobs held by a worker", "configured", CLAIMED.title], rows)
+
+
+def ratio_table(rows: list[list[object]]) -> str:
+    return f"Ratios to the rival; above 1 is better.\n\n{table(RATIO_HEADER, rows)}"
 
 
 def ratio_rows(results: Results, metrics: list[Metric]) -> list[list[object]]:

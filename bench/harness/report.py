@@ -11,12 +11,14 @@ from collections.abc import Iterable, Sequence
 from datetime import date
 from pathlib import Path
 
+import alkstore
 from bench.harness.interpreters import describe
 
 ROOT = Path(__file__).resolve().parents[2]
 SUMMARY = ROOT / "docs" / "performance.md"
 DETAILS = ROOT / "bench" / "README.md"
 RESULTS = ROOT / "build" / "bench"
+RELEASE = f"alkstore {alkstore.__version__}"
 BEGIN, END = "<!-- python -m bench {} writes this -->\n", "<!-- until here -->\n"
 
 
@@ -33,6 +35,10 @@ def table(header: Sequence[str], rows: Iterable[Sequence[object]]) -> str:
 
 
 def conditions(python: str | Path = sys.executable) -> str:
+    return f"{setting(python)}, {RELEASE}"
+
+
+def setting(python: str | Path) -> str:
     """Return the date, the hardware and the interpreter of the measured programs."""
     model = re.search(r"model name\s*: (.*)", Path("/proc/cpuinfo").read_text())
     memory = os.sysconf("SC_PAGE_SIZE") * os.sysconf("SC_PHYS_PAGES") / 2**30

@@ -100,6 +100,13 @@ def test_the_everyday_summary_shows_the_best_rival_and_where_alkstore_trails() -
     ]
 
 
+@pytest.mark.parametrize(("best", "is_bold"), [(0.99, True), (0.999, False), (1.2, False)])
+def test_a_ratio_is_bold_only_if_its_whole_range_is_below_one(best: float, is_bold: bool) -> None:
+    rates = {TASKS: {0: 0.5, 1: 0.5, 2: best}, HUEY: {0: 1, 1: 1, 2: 1}}
+    [row] = everyday.summary_rows({metrics.SHORT_RATE: rates})
+    assert str(row[3]).startswith("**") == is_bold
+
+
 def test_separately_measured_sections_are_published_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
