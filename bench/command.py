@@ -1,11 +1,12 @@
 """Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
 
     python -m bench command --engine postgres    # about five minutes for each engine
+    python -m bench command --only causes unprefetched    # the second table
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
 Each worker is a real process that drains a backlog of tasks and logs to a file.
-Start-up is not measured. A run of all rows on both engines rewrites the summary in
-docs/performance.md.
+Start-up is not measured. A run on both engines rewrites each table of docs/performance.md for which
+it has measured all rows.
 """
 
 from __future__ import annotations
@@ -39,6 +40,7 @@ class Case(NamedTuple):
     shared_limit: int = 10  # for all tenants together; each may run two jobs at once
     release: str | None = None  # its package and schema replace those of the checkout
     conn_max_age: int = 0  # Django's setting
+    max_attempts: int | None = None
 
 
 class Result(NamedTuple):
@@ -64,6 +66,13 @@ CASES = {
     "django-persistent": Case(
         "The same with `CONN_MAX_AGE`", DJANGO, 1500, task="__main__.query", conn_max_age=600
     ),
+    "causes": Case("Every task fails with three causes", COMMAND, 700, task="fail_with_causes"),
+    "unprefetched": Case("Not prefetched: `max_attempts=1`", COMMAND, 1000, max_attempts=1),
+}
+COSTLY = ["causes", "unprefetched"]
+TABLES = {  # the rows of each table, by the command in its mark
+    "command": [name for name in CASES if name not in COSTLY],
+    f"command --only {' '.join(COSTLY)}": COSTLY,
 }
 
 
@@ -103,6 +112,7 @@ def measure(database: Database, scale: float, case: Case) -> Result:
     environment = environment_of(case.release) | {
         "BENCH_URL": database.url("command"),
         "BENCH_CONN_MAX_AGE": str(case.conn_max_age),
+        "BENCH_MAX_ATTEMPTS": str(case.max_attempts or ""),
         "BENCH_MARKS": f"{margin} {margin + tasks}",
         "BENCH_SHARED_LIMIT": str(case.shared_limit) if case.tenants else "",
     }
@@ -156,6 +166,15 @@ def against(release: str, database: Database, names: list[str], scale: float, ro
     return report.table([f"{database.title}, to {release}", *columns], rows)
 
 
+def publish(header: list[str], rows: dict[Case, list[str]], rounds: int, *, to_page: bool) -> None:
+    caption = f"Medians and ranges of {rounds} rounds; {report.conditions(installation.PYTHON)}."
+    for mark, names in TABLES.items():
+        if measured := [rows[CASES[name]] for name in names if CASES[name] in rows]:
+            print(text := f"{report.table(header, measured)}\n\n{caption}", end="\n\n")
+            is_complete = len(measured) == len(names)
+            report.publish(mark, text, to_page=to_page and is_complete, page=report.SUMMARY)
+
+
 def main() -> None:
     parser = options.parser(__doc__, rounds=7, engine=True, python=True)
     parser.add_argument("--only", nargs="+", choices=CASES, help="only these rows")
@@ -180,13 +199,4 @@ def main() -> None:
             for case, row in rows.items():
                 row += cells(results[case])
     if not args.against:
-        table = report.table(header, rows.values())
-        conditions = report.conditions(installation.PYTHON)
-        text = f"{table}\n\nMedians and ranges of {args.rounds} rounds; {conditions}."
-        print(text)
-        report.publish(
-            "command",
-            text,
-            to_page=not (args.engine or args.only) and args.scale == 1,
-            page=report.SUMMARY,
-        )
+        publish(header, rows, args.rounds, to_page=not args.engine and args.scale == 1)

@@ -5,6 +5,7 @@
     python -m bench compare --quick             # a smoke test
     python -m bench compare graphile-worker --engine postgres --only throughput --only retries
     python -m bench compare django-tasks-db --only django_tasks
+    python -m bench compare --only dicts --minutes 0    # four minutes
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
@@ -12,7 +13,7 @@ The contestants take turns at each exercise: ten rounds for throughput, seven fo
 that docs/performance.md discusses, and three for the rest. If a rival is close, it and alkstore
 then continue for as long as there is time. The results are saved after every round. A run with all
 peers completes those seven and ten rounds even if time runs out, and also writes its results into
-docs/performance.md and bench/README.md.
+docs/performance.md and bench/README.md. So does `--only dicts`, which has tables of its own.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -30,7 +31,7 @@ from bench import enqueue_batch
 from bench.comparison import installation, page, rivals
 from bench.comparison.chart import chart
 from bench.comparison.contestant import EXERCISES, Contestant, Exercise, Size
-from bench.comparison.metrics import CLAIMED, HEADLINES, MEMORY, RETRIES, Metric, Results
+from bench.comparison.metrics import CLAIMED, DICTS, HEADLINES, MEMORY, RETRIES, Metric, Results
 from bench.comparison.redis import temporary_redis
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
@@ -43,7 +44,7 @@ ROUNDS_OF_ALL = 3
 HEADLINE_ROUNDS = 7  # three samples of a second cannot support a published ratio
 THROUGHPUT_ROUNDS = 10  # the README quotes it, and single ratios vary from 0.6 to 1.5
 STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
-DISCUSSED = {*HEADLINES, RETRIES} - STEADY  # on the performance page
+DISCUSSED = {*HEADLINES, *DICTS, RETRIES} - STEADY  # on the performance page
 
 
 class Comparison:
@@ -145,9 +146,27 @@ class Comparison:
 
     def publish(self, *, to_page: bool) -> str:
         engines = {self._databases[name].title: each for name, each in self._results.items()}
-        parts = [page.markdown(engines, self._versions)]
-        if self._notes:
-            parts += ["These measurements failed:", "\n".join(f"- {note}" for note in self._notes)]
+        texts = []
+        if self._exercises != [Contestant.dicts]:
+            texts.append(self._publish_groups(engines, to_page))
+        if Contestant.dicts in self._exercises:
+            texts.append(self._publish_dicts(engines, to_page))
+        return "\n".join(texts)
+
+    def _failures(self) -> list[str]:
+        items = "\n".join(f"- {note}" for note in self._notes)
+        return ["These measurements failed:", items] if items else []
+
+    def _publish_dicts(self, engines: dict[str, Results], to_page: bool) -> str:
+        summary, mark = page.dicts_summary(engines), "compare --only dicts"
+        text = "\n\n".join([page.dicts_markdown(engines, self._versions), *self._failures()])
+        report.publish(mark, summary, to_page=to_page, page=report.SUMMARY)
+        report.publish(mark, text, to_page=to_page, page=report.DETAILS)
+        report.save("compare-only-dicts.md", text := f"{summary}\n\n{text}\n")
+        return text
+
+    def _publish_groups(self, engines: dict[str, Results], to_page: bool) -> str:
+        parts = [page.markdown(engines, self._versions), *self._failures()]
         if self._sql_section:
             parts += ["## Bulk enqueue in SQL", self._sql_section]
         text = "\n\n".join(parts)
@@ -181,7 +200,8 @@ def main() -> None:
     args = parser.parse_intermixed_args()
     if unknown := sorted(set(args.packages) - set(known)):
         parser.error(f"unknown package {unknown[0]!r}; choose from {', '.join(known)}")
-    complete = not (args.packages or args.engine or args.quick or args.only)
+    has_all_peers = not (args.packages or args.engine)
+    complete = has_all_peers and not args.quick and args.only in (None, ["dicts"])
     exercises = [each for each in EXERCISES if not args.only or each.__name__ in args.only]
 
     deadline = time.monotonic() + 60 * args.minutes

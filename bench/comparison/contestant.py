@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+import json
 import time
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager
@@ -43,6 +44,17 @@ class Work(NamedTuple):
     memory_mb: float  # the peak of the first worker
 
 
+def order(size: int) -> dict[str, object]:
+    """Return a typical argument, whose JSON has about `size` bytes."""
+    lines: list[object] = []
+    while size > 0:
+        n, tags = len(lines), ["new", "sale"]
+        line = {"id": n, "sku": f"SKU-{n:06}", "price": n + 0.5, "tags": tags, "note": None}
+        lines.append(line)
+        size -= len(json.dumps(line)) + len(", ")
+    return {"type": "order.created", "customer": {"id": 5}, "lines": lines}
+
+
 def wait_for(workers: list[Program], jobs: float, at_most_s: float) -> tuple[float, int]:
     """Wait until the workers have handled so many jobs. Return the time and the actual number."""
     deadline = time.monotonic() + at_most_s
@@ -70,8 +82,9 @@ class Contestant:
             program.request("install")
             program.request("connect")
             program.request("enqueue_at", [0], [])
-        database.create(self._backlog, self._one_job)
-        self._add_jobs(self._backlog, size.jobs)
+        if exercises != [Contestant.dicts]:
+            database.create(self._backlog, self._one_job)
+            self._add_jobs(self._backlog, size.jobs)
         if peer.large_backlog and Contestant.large_backlog in exercises:
             database.create(self._large, self._one_job)
             self._add_jobs(self._large, size.large_backlog)
@@ -182,6 +195,14 @@ class Contestant:
             yield metrics.SINGLE, producer.request("enqueue_singly", self._size.seconds)
             if has_batches:
                 yield metrics.BATCH, producer.request("enqueue_batches", self._size.seconds / 2)
+
+    def dicts(self) -> Measurements:
+        seconds = self._size.seconds / 2
+        with self._program(self._copy(self._one_job), "dicts") as producer:
+            producer.request("connect")
+            yield metrics.SMALL_DICT, producer.request("enqueue_singly", seconds, order(1000))
+            yield metrics.LARGE_DICT, producer.request("enqueue_singly", seconds, order(50_000))
+        self.new_queue()  # so that writing these jobs to disk does not slow the next peer down
 
     def throughput(self) -> Measurements:
         work = self._work(self._copy(self._backlog))
@@ -301,4 +322,5 @@ EXERCISES: list[Exercise] = [
     Contestant.distant_enqueue,
     Contestant.distant_worker,
     Contestant.django_tasks,
+    Contestant.dicts,
 ]

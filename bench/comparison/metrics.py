@@ -15,6 +15,8 @@ class Metric(NamedTuple):
 
 SINGLE = Metric("single enqueue", "jobs/s")
 BATCH = Metric("bulk enqueue", "jobs/s")
+SMALL_DICT = Metric("enqueue of a 1 kB dict", "jobs/s")
+LARGE_DICT = Metric("enqueue of a 50 kB dict", "jobs/s")
 THROUGHPUT = Metric("throughput", "jobs/s")
 WAKE_UP = Metric("wake-up latency", "ms", lower_is_better=True)
 CPU = Metric("CPU time per job", "µs", lower_is_better=True)
@@ -46,6 +48,7 @@ SHORT = [SHORT_RATE, SHORT_CPU]
 WORKLOADS = [TWO_WORKERS, QUEUES, RETRIES, SNAPSHOT, BACKLOG]
 NETWORK = [DISTANT_ENQUEUE, DISTANT_WORKER]
 DJANGO = [DJANGO_ENQUEUE, DJANGO_THROUGHPUT, DJANGO_CPU]
+DICTS = [SMALL_DICT, LARGE_DICT]  # published apart from the groups
 GROUPS = [BASICS, SHORT, WORKLOADS, NETWORK, DJANGO]
 HEADLINES = [SINGLE, BATCH, THROUGHPUT, WAKE_UP, MEMORY, *SHORT, DJANGO_THROUGHPUT]
 RANKED = [metric for group in GROUPS for metric in group]

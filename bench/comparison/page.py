@@ -6,13 +6,25 @@ import inspect
 
 import alkstore
 from bench.comparison.installation import conditions
-from bench.comparison.metrics import CLAIMED, DJANGO, GROUPS, HEADLINES, RANKED, Metric, Results
+from bench.comparison.metrics import (
+    CLAIMED,
+    DICTS,
+    DJANGO,
+    GROUPS,
+    HEADLINES,
+    RANKED,
+    Metric,
+    Results,
+)
 from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
 from bench.harness.report import RELEASE, short, table
 from bench.harness.rounds import Figures, ratio
 from bench.peers import Peer
 
 RATIO_HEADER = ["Measurement", "rival", "alkstore", "alkstore tasks", "rounds"]
+CELLS = (
+    "A cell shows the median of its rounds and their range. One without a range was measured once."
+)
 
 
 def summary(engines: dict[str, Results]) -> str:
@@ -26,8 +38,7 @@ def summary(engines: dict[str, Results]) -> str:
 
 def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     parts = [
-        f"{conditions()}.\nA cell shows the median of its rounds and their range. "
-        "One without a range was measured once.",
+        f"{conditions()}.\n{CELLS}",
         "![Bar charts of the tables below](performance.svg)",
     ]
     for title, results in engines.items():
@@ -40,6 +51,24 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
                 entrants = [peer for peer in peers if peer.django == (group is DJANGO)]
                 parts.append(figures_table(results, metrics, entrants, versions))
         parts.append(held_jobs_table(results, peers))
+    return "\n\n".join(parts)
+
+
+def dicts_summary(engines: dict[str, Results]) -> str:
+    rows = [
+        [f"{title}: {measurement}", *cells]
+        for title, results in engines.items()
+        for measurement, *cells in ratio_rows(results, DICTS)
+    ]
+    return f"{ratio_table(rows)}\n\n{conditions()}, {RELEASE}."
+
+
+def dicts_markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
+    parts = [f"{conditions()}.\n{CELLS}"]
+    for title, results in engines.items():
+        if metrics := [metric for metric in DICTS if metric in results]:
+            peers = list(results[metrics[0]])
+            parts += [f"On {title}:", figures_table(results, metrics, peers, versions)]
     return "\n\n".join(parts)
 
 

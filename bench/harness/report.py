@@ -53,8 +53,11 @@ def save(file: str, text: str) -> None:
 
 
 def publish(name: str, text: str, *, to_page: bool, page: Path = DETAILS) -> None:
-    """Save a result as build/bench/NAME.md and, with `to_page`, between its marks in the page."""
-    save(f"{name}.md", text + "\n")
+    """Save a result in build/bench and, with `to_page`, between its marks in the page.
+
+    `name` is what follows `python -m bench` in the first mark.
+    """
+    save(re.sub(r"\W+", "-", name) + ".md", text + "\n")
     if to_page:
         before, begin, rest = page.read_text().partition(BEGIN.format(name))
         _, end, after = rest.partition(END)

@@ -29,9 +29,13 @@ def create_app(url, queue, handle=None):
         if seconds:
             time.sleep(seconds)
 
+    def handle_order(order: dict) -> None: ...
+
     slow = blocking if WORKLOAD == "threads" else waiting
     plain = timed if DEFAULTS else job
     declare = app.task(name="job", queue=queue, backoff_base_s=RETRY_DELAY_S)
+    if WORKLOAD == "dicts":
+        return app, declare(handle_order)
     return app, declare(slow if WAIT_S else plain)
 
 

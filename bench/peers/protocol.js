@@ -36,7 +36,7 @@ async function serve({ install, producer, work }) {
       [one, many, each] = producers[0];
       return true;
     },
-    enqueue_singly: (seconds) => callsPerSecond(seconds, () => one(0)),
+    enqueue_singly: (seconds, argument = 0) => callsPerSecond(seconds, () => one(argument)),
     enqueue_batches: async (seconds) => BATCH * (await callsPerSecond(seconds, () => many(BATCH))),
     enqueue_slowly: async (jobs, pauseS) => {
       for (; jobs > 0; jobs--) {

@@ -10,6 +10,7 @@ A peer provides three functions, sync or async:
 A job's payload has `at`, the time at which it was enqueued. The handler calls `handle(at)`, and
 has the job retried later if that raises. If `WAIT_S` is set, it first waits that long, and
 the worker has `HANDLERS` handlers. Peers in the sustained run also accept `many(jobs, payload)`.
+In the workload "dicts", which has no worker, `one` gets a dict in place of the time.
 
 Only the peers of `everyday.py` support the following workloads. In "threads", the handler is sync
 if the peer allows it. In "defaults", the worker has its default options, and in "defaults-4" it has
@@ -84,8 +85,8 @@ class Requests:
         self._one, self._many, *_ = self._producers[0]
         return self._many is not None
 
-    async def enqueue_singly(self, seconds: float) -> float:
-        calls, elapsed_s = await repeat(seconds, self._one, 0)
+    async def enqueue_singly(self, seconds: float, argument: object = 0) -> float:
+        calls, elapsed_s = await repeat(seconds, self._one, argument)
         return calls / elapsed_s
 
     async def enqueue_batches(self, seconds: float) -> float:
