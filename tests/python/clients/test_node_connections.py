@@ -112,16 +112,19 @@ def test_a_locked_file_blocks_neither_the_start_nor_the_event_loop(
     code = """
         const db = open();
         db.exec("BEGIN EXCLUSIVE");
+        const opened = [];
         async function openPatiently() {
-          const connection = open();
-          connection.exec("PRAGMA busy_timeout = 600000");
-          return connection;
+          opened.push(open());
+          opened.at(-1).exec("PRAGMA busy_timeout = 600000");
+          return opened.at(-1);
         }
-        const worker = runJobs(openPatiently, 1, (job) => console.log(job.payload));
+        // Even a short wait in the driver would hold up a handler that has a transaction open.
+        const show = () => console.log(opened[0].prepare("PRAGMA busy_timeout").all()[0].timeout);
+        const worker = runJobs(openPatiently, 1, show);
         await sleep(100);
         db.exec("COMMIT");
         await worker;"""
-    assert run(*with_driver(driver, code), target=copy) == ("1\n", "")
+    assert run(*with_driver(driver, code), target=copy) == ("0\n", "")
 
 
 @on_sqlite

@@ -49,6 +49,19 @@ work(database, "emails", async (job) => {
   stop.abort();
 }, { signal: stop.signal });
 """
+# The second account of one name fails, and must leave no job.
+PRODUCER = """
+const db = new DatabaseSync("app.db", { timeout: 60_000 });
+db.exec("CREATE TABLE account (name TEXT UNIQUE)");
+function signUp(name) { %s }
+for (const number of [0, ...Array(100).keys()]) {
+  try {
+    signUp(`user ${number}`);
+  } catch (error) {
+    console.error(error.message);
+  }
+}
+"""
 TYPED = """
 import { Decline, Fail, type Handler, Job, type Options, Snooze, work } from "alkstore";
 
@@ -198,12 +211,14 @@ def test_the_readme_and_the_guide_need_only_node_sqlite(project: Path) -> None:
         with running(first_job, project) as worker:
             assert worker.stdout.readline() == "ada@example.com\n"
 
-    code = snippet("Run a worker")
+    code, producer = snippet("Run a worker"), project / "producer.mjs"
+    producer.write_text(IMPORTS["mjs"] + PRODUCER % snippet("Enqueue a job"))
     with running(code, project), running(code, project), alkstore.open(project / "app.db") as store:
         until(lambda: execute(store, "SELECT count(*) FROM alkstore_workers") == [(2,)])
-        jobs = store.queue("greetings").enqueue_batch([{"name": "Ada"}] * 100)
+        assert node(producer).stderr == "UNIQUE constraint failed: account.name\n"
         until(lambda: not execute(store, "SELECT 1 FROM alkstore_jobs"))
-        assert execute(store, "SELECT * FROM greeting") == [(job, "Ada") for job in jobs]
+        names = execute(store, "SELECT name FROM greeting ORDER BY job_id")
+        assert names == [(f"user {number}",) for number in range(100)]
         assert execute(store, "PRAGMA integrity_check") == [("ok",)]
 
 
