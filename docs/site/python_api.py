@@ -29,6 +29,7 @@ PUBLIC_TYPES = {
     r"\bTarget\b": "str | PathLike[str]",
     r"\bOpening\b": "Awaitable[AsyncStore]",
     r"\b_IncludeName\b": "Callable[..., bool]",
+    r"\b_(Async)?Block\b": r"Abstract\1ContextManager[Lock]",
 }
 
 
@@ -166,7 +167,7 @@ def async_keyword(function: Any) -> str:
         return "await"
     if result.startswith("AsyncIterator"):
         return "async for"
-    return "async with" if result.startswith("AbstractAsyncContextManager") else ""
+    return "async with" if public_type(result).startswith("AbstractAsyncContextManager") else ""
 
 
 class _Source(str):

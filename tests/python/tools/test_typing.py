@@ -54,6 +54,12 @@ def main(store: alkstore.Store, own: sqlite3.Connection, session: Session) -> No
     mail.run(send, stop=alkstore.StopToken())
     mail.run(post)
 
+    @store.lock("nightly", 60)
+    def double(number: int) -> int:
+        return 2 * number
+
+    print(double(1) + 1)
+
 
 async def awaited(
     own: psycopg.AsyncConnection[tuple[object, ...]],
@@ -77,6 +83,12 @@ async def awaited(
         await store.run_schedules(alkstore.StopToken())
         await alkstore.Worker(store, {"emails": post, emails: send}, concurrency=100).run()
         await store.outbox("mail").run(post)
+
+        @store.lock("nightly", 60)
+        async def double(number: int) -> int:
+            return 2 * number
+
+        print(await double(1) + 1)
 """
 
 WRONG = """
