@@ -80,7 +80,10 @@ def with_driver(driver, code):
 @pytest.mark.parametrize("driver", DRIVERS)
 def test_handlers_write_to_the_workers_file_with_its_driver(driver, run, store, webhooks, select):
     execute(store, "CREATE TABLE sent (job_id, type)")
+    webhooks.cancel(webhooks.enqueue(None))
+    execute(store, f"UPDATE sqlite_sequence SET seq = {2**53} WHERE name = 'alkstore_enqueue'")
     jobs = webhooks.enqueue_batch(range(60))
+    assert jobs[0] > 2**53  # A number would round every second ID.
     code = """
         const db = open();
         async function send(job) {
