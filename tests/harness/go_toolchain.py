@@ -2,7 +2,8 @@
 
 Go comes from conda-forge. Debian 12 and 13 have only pgx 4, so pgx comes from a later suite on the
 machine's Debian mirror. Its packages hold only source files, and are unpacked but not installed.
-That suite still changes, so only `make matrix` may depend on this module.
+That suite still changes, so only `make matrix` may depend on this module. On another system,
+put a GOPATH with pgx 5 and its dependencies at build/go-sources.
 """
 
 from __future__ import annotations
@@ -12,6 +13,8 @@ import shutil
 import subprocess
 import tempfile
 from pathlib import Path
+
+from tests.harness.system_packages import debian_source
 
 BUILD = Path(__file__).parents[2] / "build"
 _TOOLCHAIN = BUILD / "go"
@@ -52,7 +55,8 @@ def _download_pgx() -> None:
         folder = Path(name)
         for part in ("lists/partial", "cache", "sources.list.d"):
             (folder / part).mkdir(parents=True)
-        (folder / "sources.list").write_text(f"deb {_debian_mirror()} {_SUITE} main\n")
+        mirror, _ = debian_source()
+        (folder / "sources.list").write_text(f"deb {mirror} {_SUITE} main\n")
         # With these settings, the system's own package lists stay as they are.
         apt = [
             *("apt-get", "-qq", "-oAcquire::Languages=none"),
@@ -66,14 +70,3 @@ def _download_pgx() -> None:
         for archive in folder.glob("*.deb"):
             subprocess.run(["dpkg-deb", "--extract", archive, folder], check=True)
         (folder / "usr/share/gocode").replace(_SOURCES)
-
-
-def _debian_mirror() -> str:
-    query = ["apt-get", "indextargets", "--format", "$(REPO_URI)", "Label: Debian"]
-    mirrors = subprocess.check_output(query, text=True).split() if shutil.which("apt-get") else []
-    if not mirrors:
-        raise RuntimeError(
-            "The tests need a Debian mirror to download pgx 5. On Debian, run `apt-get update`. "
-            f"Elsewhere, put a GOPATH with pgx 5 and its dependencies at {_SOURCES}."
-        )
-    return mirrors[0]

@@ -20,6 +20,8 @@ import sys
 import tempfile
 from pathlib import Path
 
+from tests.harness.system_packages import debian_source
+
 ROOT = Path(__file__).resolve().parents[2]
 USER = "reader"
 CHECKOUT = f"/home/{USER}/alkstore"
@@ -45,19 +47,6 @@ chroot "$0" "$@"
 
 def output(*command: str) -> str:
     return subprocess.check_output(command, text=True)
-
-
-def debian_source() -> tuple[str, str]:
-    """Return the mirror and the suite from which this machine installs Debian's packages."""
-    targets = ["apt-get", "indextargets", "--format", "$(REPO_URI) $(CODENAME)"]
-    targets += ["Identifier: Packages", "Origin: Debian", "Label: Debian"]
-    if not output(*targets):
-        subprocess.run(["apt-get", "update", "-qq"], check=True)
-    for line in output(*targets).splitlines():
-        mirror, suite = line.split()
-        if "-" not in suite:  # such as bookworm-updates
-            return mirror, suite
-    sys.exit("This machine's apt has no Debian mirror.")
 
 
 def pip_environment() -> dict[str, str]:

@@ -22,7 +22,7 @@ pytestmark = pytest.mark.slow
 PAGE = (
     section("guides/migrations", "Table rebuilds on SQLite")
     + section("guides/migrations", "Tools that compare or parse schemas")
-    + section("guides/installation", "Supabase's Security Advisor")
+    + section("operations/postgres-installation", "Supabase's Security Advisor")
     + section("operations/upgrades", "Undo an upgrade on PostgreSQL")
     + section("operations/scaling", "pgloader")
 )
