@@ -159,7 +159,7 @@ def test_the_example_works_behind_pgbouncer(pg_url: str, monkeypatch: pytest.Mon
     with pgbouncer.PgBouncer(server.port) as pooler:
         url = pooler.url(server.path[1:])
         monkeypatch.setenv("ALKSTORE_URL", url.replace("postgresql:", "postgresql+psycopg:"))
-        run_python(PROGRAM.replace('_URL"])', f'_URL"], {option})'), names=vars(shop))
+        run_python(PROGRAM.replace('_URL"]', f'_URL"], {option}', 1), names=vars(shop))
         with TestClient(shop.api) as client, closing(shop.tasks):
             for order in range(20):  # psycopg would prepare a statement after five executions
                 client.post(f"/orders/{order}")
