@@ -1,4 +1,4 @@
--- Installs alkstore 0.31.0 on PostgreSQL, or upgrades an earlier version.
+-- Installs alkstore 0.32.0 on PostgreSQL, or upgrades an earlier version.
 DO E'
 DECLARE
   parts text[] := ARRAY[\x24alkstore_body\x24
@@ -19,7 +19,7 @@ DECLARE
 --   every 100 ms, for up to 60 seconds.
 DO \x24\x24
 DECLARE
-  new_version text := ''0.31.0'';
+  new_version text := ''0.32.0'';
   version text;
   stranger regrole;
   has_lock boolean := false;
@@ -87,52 +87,50 @@ BEGIN
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job,
           _write_limit, _write_schedule}''::pg_catalog.name[]),
-        (''function'', ''{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit,
-          _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence,
-          _advance_stream_sequences, _allowance, _alone, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin,
-          _begin_cancel, _bury, _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel,
-          _charge_limits, _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations,
-          _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload,
-          _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _choose_runs,
-          _claim, _claim, _claim_shares, _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delete_attempts,
-          _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent,
-          _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed,
-          _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until,
-          _find_erasable, _find_limit, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children,
-          _free_serial_key, _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits,
-          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan,
-          _is_mostly_dead, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked, _is_within_batch,
-          _keep_grants_in_dumps, _keep_predecessors, _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up,
-          _lock_keyed, _lock_limits, _lock_to_end, _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way,
-          _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify,
-          _may_prefetch_slots, _merge_task_activity, _move_to, _move_turn, _needs_choice, _needs_write, _next_planned,
-          _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_status, _opens_at,
-          _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _past_payload, _pick, _pick_after_mark, _pick_from_mark,
-          _pick_from_mark, _pick_in_rounds, _pick_jobs, _pick_merged, _pick_shares, _pick_slowly, _pick_with_due, _pin_shard,
-          _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
-          _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
+        (''function'', ''{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit_claim,
+          _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence, _advance_stream_sequences,
+          _allowance, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin, _begin_cancel, _bury,
+          _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel, _charge_limits,
+          _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations, _check_histogram,
+          _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload, _check_public_name,
+          _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _choose_runs, _claim, _claim_shares,
+          _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delete_attempts, _delete_ended_batches,
+          _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent, _empty_batch, _end_claims,
+          _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys,
+          _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until, _find_erasable, _find_limit,
+          _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children, _free_serial_key, _give_up_on_ring,
+          _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child, _has_pauses,
+          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead, _is_of_tenant,
+          _is_orphan, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
+          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
+          _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope,
+          _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to,
+          _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch,
+          _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _past_payload,
+          _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch, _plan,
+          _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits, _prune_keys,
+          _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
           _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write,
           _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
           _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
           _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one,
           _settled_offset, _shared_name, _short_scan, _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit,
-          _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_expired, _sweep_queue,
-          _take_turn, _tally_children, _task_name, _trigger, _unswept_page, _unswept_tenants, _wait_for_turn, _waiting_parents,
-          _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts,
-          _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results,
-          acquire_lock, active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
-          claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
-          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
-          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
-          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
-          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
-          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}''::pg_catalog.name[])
+          _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_queue, _take_turn,
+          _tally_children, _task_name, _trigger, _unswept_page, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
+          _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
+          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
+          active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
+          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
+          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
+          get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
+          grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due,
+          notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch,
+          outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit,
+          publish, publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock,
+          replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset,
+          schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress,
+          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired,
+          trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}''::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -491,9 +489,6 @@ BEGIN
   PERFORM set_config(''alkstore.callers_lock_timeout'', callers_timeout, true);
   SET LOCAL lock_timeout = ''3s'';
 
-  PERFORM set_config(''alkstore.procedures_disabled'', coalesce(bool_and(p.prosecdef)::text, ''''), true)  -- for upgrades/0.23.0.sql
-  FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id AND p.prokind = ''p'';
-
   -- Save all privileges. The owner''s are included, so the list also records the name of every object that existed before.
   -- An exposed routine (core/installed.sql) counts as new: PUBLIC loses it, and the roles that need it get it back.
   PERFORM set_config(''alkstore.grants'', (
@@ -515,21 +510,10 @@ END \x24\x24;
 -- obsolete functions to _old_<name>; core/upgraded.sql copies the rows and drops them. core/upgrade.sql holds the locks.
 DO \x24\x24
 DECLARE
-  soon timestamptz := clock_timestamp() + interval ''10 seconds'';
   old record;
 BEGIN
   IF nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,2,0}'' THEN
     ALTER TYPE @alkstore@.claimed_job ADD ATTRIBUTE alone boolean;
-
-    -- Claims that are waiting for this table will resume in the old claim function, whose helpers for due jobs will be gone. Make
-    -- sure that they find nothing due: mark claimable jobs as ready, and postpone jobs with no attempts left by 10 seconds, after
-    -- which the new code dead-letters them.
-    IF to_regclass(''@alkstore@'' || ''._job'') IS NOT NULL THEN  -- if it is missing, the user has accepted its loss
-      UPDATE @alkstore@._job j SET
-        ready = (j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts),
-        due_at = CASE WHEN j.claim_expires_at IS NULL OR j.attempts - j.released < j.max_attempts THEN j.due_at ELSE soon END
-      WHERE NOT j.ready AND j.due_at <= soon;
-    END IF;
 
     FOR old IN
       -- Since PostgreSQL 18, NOT NULL constraints are named after their table. Free those names for the new table.
@@ -612,7 +596,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.9.0. It renames the internal functions of a claim that gain arguments to _old_<name>, for
--- core/upgraded.sql to drop. _admit, _claim and _pick_from_mark keep their earlier forms too.
+-- core/upgraded.sql to drop.
 DO \x24\x24
 DECLARE
   old record;
@@ -628,21 +612,6 @@ BEGIN
   END IF;
 END \x24\x24;
 
--- The current code does not call this form of _admit. A claim on a limited queue waits inside it during an upgrade from 0.8, and
--- PL/pgSQL looks up a function with OUT arguments when it returns. Dropping the function would therefore fail that claim.
-CREATE OR REPLACE FUNCTION @alkstore@._admit(queue text, INOUT wanted bigint, OUT moment timestamptz, OUT held bigint[])
-LANGUAGE plpgsql VOLATILE
-AS \x24\x24
-BEGIN
-  SELECT a.wanted, a.moment, a.held INTO wanted, moment, held
-  FROM @alkstore@._admit(queue, NULL, _admit.wanted, (SELECT l.ctid FROM @alkstore@._queue_limit l WHERE l.queue = _admit.queue)) a;
-END \x24\x24;
-
--- Nor does it call this form of _pick_from_mark, which such a claim may call next. NULL makes that claim scan from the beginning.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_from_mark(queue text, moment timestamptz, wanted bigint, pages bigint) RETURNS bigint[]
-LANGUAGE sql IMMUTABLE
-AS \x24\x24 SELECT NULL::bigint[] \x24\x24;
-
 -- Upgrade step from versions before 0.10.0. _fire_keyed gains an argument, so it is renamed for core/upgraded.sql to drop.
 DO \x24\x24
 DECLARE
@@ -656,7 +625,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.11.0. Jobs gain the columns tracked and gated, without a rewrite. _bury gains an argument, so
--- it is renamed for core/upgraded.sql to drop. _lock_to_end keeps its earlier form too.
+-- it is renamed for core/upgraded.sql to drop.
 DO \x24\x24
 DECLARE
   old regprocedure;
@@ -668,18 +637,6 @@ BEGIN
       EXECUTE format(''ALTER FUNCTION \x25s RENAME TO _old__bury'', old);
     END LOOP;
   END IF;
-END \x24\x24;
-
--- The current code does not call this form of _lock_to_end. A settle_batch waits inside it during an upgrade, and would fail if it
--- were dropped; 0.9.0.sql explains why.
-CREATE OR REPLACE FUNCTION @alkstore@._lock_to_end(
-  queue text, job_ids bigint[], attempts bigint[], moment timestamptz,
-  OUT locked bigint[], OUT row_ids tid[], OUT keyed bigint[], OUT has_successor boolean, OUT has_slot boolean)
-LANGUAGE plpgsql VOLATILE
-AS \x24\x24
-BEGIN
-  SELECT l.locked, l.row_ids, l.keyed, l.has_successor, l.has_slot INTO locked, row_ids, keyed, has_successor, has_slot
-  FROM @alkstore@._lock_to_end(queue, job_ids, attempts, moment, true) l;
 END \x24\x24;
 
 -- Upgrade step from versions before 0.12.0. Limits gain the column inherited, without a rewrite.
@@ -991,7 +948,7 @@ COMMENT ON FUNCTION @alkstore@.set_notify_default(text) IS
 - `mode`: with `on` (or NULL), a queue''''s channel is notified only while a session has requested it with
   `wake_channel`. With `always`, it is always notified, so `LISTEN` alone is enough.
 
-A new installation uses `on`. An installation upgraded from 0.1.0 uses `always`.
+A new installation uses `on`.
 
 Errors: AK003 invalid_option.
 
@@ -1172,7 +1129,7 @@ END \x24\x24;
 -- Locks: none.
 CREATE OR REPLACE FUNCTION @alkstore@.version() RETURNS text
 LANGUAGE sql IMMUTABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-AS \x24\x24 SELECT ''0.31.0'' \x24\x24;
+AS \x24\x24 SELECT ''0.32.0'' \x24\x24;
 COMMENT ON FUNCTION @alkstore@.version() IS
 ''Returns the version of the installed alkstore schema, as text.
 
@@ -2706,11 +2663,6 @@ BEGIN
     GROUP BY t.name ORDER BY t.name LIMIT size) p;
 END \x24\x24;
 
--- Only used by sweeps that are blocked during an upgrade from 0.12 or 0.13, and resume with their old function body.
-CREATE OR REPLACE FUNCTION @alkstore@._unswept_tenants(queue text, moment timestamptz) RETURNS text[]
-LANGUAGE sql STABLE
-AS \x24\x24 SELECT p.names FROM @alkstore@._unswept_page(queue || ''/tenant='', queue || ''/tenant>'', NULL, moment) p \x24\x24;
-
 -- True if a claim would find a job if the queue had no limit and were not paused.
 CREATE OR REPLACE FUNCTION @alkstore@._has_backlog(queue text, moment timestamptz) RETURNS boolean
 LANGUAGE plpgsql STABLE
@@ -2771,7 +2723,7 @@ END \x24\x24;
 CREATE TABLE IF NOT EXISTS @alkstore@._batch (
   job_id           bigint PRIMARY KEY,
   created_at       timestamptz NOT NULL,
-  earlier_attempts bigint NOT NULL,  -- the parent''s attempts at its last revive, for older calls that an upgrade has blocked
+  earlier_attempts bigint NOT NULL,  -- the parent''s attempts at its last revive; nothing reads it
   added            bigint NOT NULL,  -- children that are not counted in _batch_tally
   purged_dead      bigint NOT NULL DEFAULT 0,  -- children whose rows cancel_batch has deleted ahead of the parent
   purged_cancelled bigint NOT NULL DEFAULT 0,
@@ -2815,8 +2767,7 @@ BEGIN
   CREATE INDEX IF NOT EXISTS _ended_batch_prune ON @alkstore@._ended_batch (queue, prune_at);
 END \x24\x24;
 
--- Gives a live parent, which the caller has locked, its row in _batch. Claims and cancel_batch call this too if the row is
--- missing, because an add_children that was blocked by an upgrade from before 0.14.0 finishes without creating it.
+-- Gives a live parent, which the caller has locked, its row in _batch.
 CREATE OR REPLACE FUNCTION @alkstore@._open_batch(job_id bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS \x24\x24
@@ -3118,9 +3069,6 @@ BEGIN
     IF NOT FOUND THEN
       PERFORM FROM @alkstore@._batch b WHERE b.job_id = parent;
       is_locked := FOUND;  -- by a transaction that revived or ended a child while the parent was dead
-      IF NOT is_locked THEN
-        PERFORM @alkstore@._open_batch(parent);
-      END IF;
     END IF;
     parks := is_marked IS TRUE;
     IF NOT (parks OR is_locked) THEN
@@ -5829,7 +5777,7 @@ COMMENT ON TYPE @alkstore@.settled_job IS
 
 -- Locks what it takes to delete or dead-letter these jobs, if their claims are valid at `moment`.
 --   locked         The IDs of the jobs for which it got every lock, in ascending order.
---   row_ids        Their ctids, only for a settle_batch of 0.9.0 to 0.12.0 that was blocked during an upgrade.
+--   row_ids        Always NULL. A call that waits in this function during an upgrade fails if its result type changes.
 --   keyed          Those that have a serial_key, or NULL. `has_successor` says whether any of their keys has a blocked
 --                  job.
 --   has_slot       Whether any of the jobs has a slot (admit.sql).
@@ -5848,17 +5796,18 @@ DECLARE
   free bigint[];
   blocked bigint[];
 BEGIN
+  row_ids := NULL;
   -- FOR UPDATE is the lock of a DELETE, which also conflicts with FOR KEY SHARE (choose.sql).
   -- If the IDs fill half of their range, one range scan is faster than a lookup for each (see ack_batch). width_bucket
   -- is a binary search, so it can miss IDs that are out of order. The second scan then finds them.
   IF common_attempt IS NOT NULL AND last_id::numeric - first_id < least(2 * cardinality(job_ids), 1000)
     AND first_id <= ALL (job_ids) AND last_id >= ALL (job_ids)
   THEN
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
       array_agg(l.id) FILTER (WHERE l.tracked)
-    INTO locked, row_ids, keyed, has_slot, related
+    INTO locked, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
+      SELECT j.id, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
       WHERE j.id BETWEEN first_id AND last_id AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND j.attempts = common_attempt
         AND (j.id = job_ids[j.id - first_id + 1] OR j.id = job_ids[width_bucket(j.id, job_ids)])
@@ -5866,11 +5815,11 @@ BEGIN
       FOR UPDATE SKIP LOCKED) l;
   END IF;
   IF cardinality(locked) IS DISTINCT FROM cardinality(job_ids) THEN
-    SELECT array_agg(l.id), array_agg(l.ctid), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
+    SELECT array_agg(l.id), array_agg(l.id) FILTER (WHERE l.serial_key IS NOT NULL), bool_or(l.slot),
       array_agg(l.id) FILTER (WHERE l.tracked)
-    INTO locked, row_ids, keyed, has_slot, related
+    INTO locked, keyed, has_slot, related
     FROM (
-      SELECT j.id, j.ctid, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
+      SELECT j.id, j.serial_key, j.slot, j.tracked FROM @alkstore@._job j
       WHERE j.id = ANY (job_ids) AND j.queue = _lock_to_end.queue AND j.claim_expires_at >= moment
         AND (j.attempts = common_attempt
           OR (j.id, j.attempts) IN (SELECT unnest(job_ids), unnest(_lock_to_end.attempts)))
@@ -5880,9 +5829,7 @@ BEGIN
   IF related IS NOT NULL THEN
     blocked := @alkstore@._lock_tracked(related, fails);
     IF blocked <> ''{}'' THEN
-      SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
-      FROM unnest(locked, row_ids) l (id, row_id)
-      WHERE l.id NOT IN (SELECT unnest(blocked));
+      SELECT array_agg(l.id ORDER BY l.id) INTO locked FROM unnest(locked) l (id) WHERE l.id NOT IN (SELECT unnest(blocked));
       keyed := nullif(ARRAY(SELECT unnest(keyed) EXCEPT SELECT unnest(blocked)), ''{}'');
       related := nullif(ARRAY(SELECT unnest(related) EXCEPT SELECT unnest(blocked)), ''{}'');
     END IF;
@@ -5904,8 +5851,7 @@ BEGIN
   WHERE k.next_id IS NULL
     OR (SELECT n.id FROM @alkstore@._job n WHERE n.id = k.next_id FOR NO KEY UPDATE SKIP LOCKED) IS NOT NULL;
   IF cardinality(free) < cardinality(keyed) THEN
-    SELECT array_agg(l.id ORDER BY l.id), array_agg(l.row_id ORDER BY l.id) INTO locked, row_ids
-    FROM unnest(locked, row_ids) l (id, row_id)
+    SELECT array_agg(l.id ORDER BY l.id) INTO locked FROM unnest(locked) l (id)
     WHERE l.id NOT IN (
       SELECT k.job_id FROM @alkstore@._keyed_job k WHERE k.job_id = ANY (keyed) EXCEPT SELECT unnest(free));
     keyed := nullif(free, ''{}'');
@@ -6451,7 +6397,6 @@ LANGUAGE plpgsql VOLATILE
 AS \x24\x24
 DECLARE
   ids bigint[];
-  nested bigint;
   is_live boolean;
 BEGIN
   done := false;
@@ -6468,18 +6413,7 @@ BEGIN
     END IF;
     job_budget := job_budget - @alkstore@._cancel_unlocked(ids, job_budget, false);
   END IF;
-  IF is_blocked THEN
-    RETURN;
-  ELSIF @alkstore@._has_live_child(parent) THEN
-    -- The walk cannot find a nested batch that was being created during an upgrade; see _open_batch.
-    FOR nested IN
-      SELECT j.id FROM @alkstore@._job j
-      WHERE j.id = ANY (ids) AND j.gated AND (SELECT b.parent_id FROM @alkstore@._batch b WHERE b.job_id = j.id) IS DISTINCT FROM parent
-      FOR UPDATE SKIP LOCKED
-    LOOP
-      PERFORM @alkstore@._open_batch(nested);
-      UPDATE @alkstore@._batch b SET parent_id = parent WHERE b.job_id = nested;
-    END LOOP;
+  IF is_blocked OR @alkstore@._has_live_child(parent) THEN
     RETURN;
   END IF;
   -- A transaction that is still adding or reviving a child holds these locks. One may also have committed since the check above.
@@ -7333,8 +7267,6 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.sweep_expired(''''emails'''', 1000);'';
 
--- The form without n is an overload instead of a default argument. Otherwise an upgrade from 0.4.1 or earlier would have to drop
--- the function, and a call of a function with OUT arguments fails if the function is dropped while the call waits.
 CREATE OR REPLACE FUNCTION @alkstore@.sweep_expired(queue text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS \x24\x24 SELECT s.expired, s.pruned FROM @alkstore@.sweep_expired(queue COLLATE "C", NULL) s \x24\x24;
@@ -7351,11 +7283,6 @@ Errors: AK001 invalid_name.
 
 Example:
   SELECT * FROM alkstore.sweep_expired(''''emails'''');'';
-
--- This overload is kept for the same reason. It is only used by sweeps that are blocked during such an upgrade.
-CREATE OR REPLACE FUNCTION @alkstore@._sweep_expired(queue text, OUT expired bigint, OUT pruned bigint)
-LANGUAGE sql VOLATILE
-AS \x24\x24 SELECT s.expired, s.pruned FROM @alkstore@._sweep_expired(queue, NULL) s \x24\x24;
 
 -- next_due returns the earliest time at which a claim would find a job, so that an idle worker knows how long to sleep.
 --
@@ -7765,7 +7692,7 @@ CREATE TABLE IF NOT EXISTS @alkstore@._planned_run (
 );
 
 -- What replacing a schedule keeps: its pause, and the record of its runs. The row is created when it is first needed.
--- A lost table, or the Django flush of a release before 0.13.0, can leave a row without a schedule. A new schedule deletes it.
+-- A lost table can leave a row without a schedule. A new schedule deletes it.
 CREATE TABLE IF NOT EXISTS @alkstore@._schedule_state (
   name             text COLLATE "C" PRIMARY KEY,
   paused_at        timestamptz,
@@ -7882,7 +7809,7 @@ BEGIN
     -- An unchanged spec keeps its next boundary. Otherwise an application that registers its schedules at every startup could
     -- postpone them forever.
     WHEN previous.spec = spec AND @alkstore@._in_step(previous.next_run_at, start_at, seconds) AND NOT is_ahead THEN previous.next_run_at
-    -- A worker of a release before 0.10.0 turns a daily calendar into ''@every 1d'', and must not skip its next run.
+    -- A calendar that becomes an interval must not skip its next run.
     WHEN previous.interval_s = 0 AND start_at IS NULL THEN least(previous.next_run_at, boundary)
     ELSE boundary
   END;
@@ -8259,8 +8186,6 @@ COMMENT ON TYPE @alkstore@.fired_schedule IS
 
 -- Enqueues one job with keys, and returns its ID, or NULL if none was added. An enqueue normally waits without limit for other
 -- transactions that use its unique_key. The timeout keeps one schedule from delaying all the others.
---
--- `detail` is optional for the fire_schedules of earlier releases, which calls this function if it was blocked during an upgrade.
 CREATE OR REPLACE FUNCTION @alkstore@._fire_keyed(due @alkstore@._schedule, boundary timestamptz, detail @alkstore@._schedule_detail DEFAULT NULL)
 RETURNS bigint
 LANGUAGE plpgsql VOLATILE SET lock_timeout = ''10ms''
@@ -8322,14 +8247,12 @@ END \x24\x24;
 
 -- Returns those of a schedule''s earlier jobs that are still live, or NULL if catch_up ''merge'' merges the run into them.
 CREATE OR REPLACE FUNCTION @alkstore@._make_way(queue text, catch_up text, job_ids bigint[], moment timestamptz) RETURNS bigint[]
-LANGUAGE plpgsql VOLATILE SET enable_seqscan = off
+LANGUAGE plpgsql STABLE SET enable_seqscan = off
 AS \x24\x24
 DECLARE
   live bigint[];
   waiting bigint;
 BEGIN
-  -- Only the fire_schedules of a release before 0.13.0 passes ''latest'', if it was blocked during an upgrade.
-  PERFORM @alkstore@._cancel_unstarted(queue, job_ids, NULL) WHERE catch_up = ''latest'';
   -- A job that is being retried counts half, so that one failure does not delay the next run. It counts while it runs again too, as
   -- a released job does, because their delays can end at the same second as every interval.
   SELECT coalesce(array_agg(j.id ORDER BY j.id), ''{}''),
@@ -11841,8 +11764,7 @@ SELECT
 FROM (
   SELECT
     b.job_id, b.queue, b.state,
-    -- An add_children that was blocked by an upgrade from before 0.14.0 has not counted its children.
-    greatest(b.added + t.added, c.children + b.purged_dead + b.purged_cancelled) AS total, c.remaining,
+    b.added + t.added AS total, c.remaining,
     c.dead + b.purged_dead AS dead, c.children - c.remaining - c.dead + b.purged_cancelled AS cancelled,
     b.created_at, NULL::timestamptz AS ended_at
   FROM @alkstore@._batch_states b,
@@ -12036,7 +11958,7 @@ Example:
 -- without reading the rest. The jobs view cannot do that, because its condition column is computed. Viewers may read these views,
 -- and python/alkstore/ops/job_order.py explains how they are combined.
 --
--- The views are private, but the Python package of an earlier release reads them, so keep their names and columns.
+-- The views are private, but the Python package of the previous release reads them during a deploy.
 
 -- The ready index, by (queue, rank, run_at, job_id). A claimed job in this index has lapsed.
 CREATE OR REPLACE VIEW @alkstore@._jobs_by_claim AS
@@ -12776,9 +12698,8 @@ DECLARE
   dumped int[] := ARRAY[NEW.value / 1000000, NEW.value / 1000 \x25 1000, NEW.value \x25 1000]::int[];
   installed int[] := string_to_array(@alkstore@.version(), ''.'')::int[];
 BEGIN
-  IF NEW.name = ''dumped_procedures'' THEN  -- they were enabled in the dumped database; see upgrades/0.23.0.sql
-    ALTER PROCEDURE @alkstore@.run_jobs SECURITY INVOKER;
-    ALTER PROCEDURE @alkstore@.sweep_all SECURITY INVOKER;
+  IF NEW.name <> ''dumped_version'' THEN  -- dumps of 0.23 to 0.31 also have dumped_procedures
+    RETURN NULL;
   ELSIF dumped > installed THEN
     RAISE EXCEPTION ''a dump of alkstore \x25 cannot be restored into version \x25'', array_to_string(dumped, ''.''), @alkstore@.version()
       USING ERRCODE = ''object_not_in_prerequisite_state'',
@@ -13321,7 +13242,7 @@ SELECT
 FROM (TABLE @alkstore@._expected_objects EXCEPT ALL TABLE found) e
 GROUP BY e.kind;
 -- Read by core/installed.sql if the function version has been dropped.
-COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.31.0'';
+COMMENT ON VIEW @alkstore@._doctor_objects IS ''0.32.0'';
 
 -- The findings about schedules, for ../doctor.sql. There can be thousands of schedules, so each check lists only the first 20, by
 -- severity and name. The last of them has the number of the others.
@@ -14438,12 +14359,7 @@ BEGIN
   BEGIN
     SELECT format(''SELECT \x25s.\x25I(\x241, \x242)'', p.pronamespace::regnamespace, p.proname) INTO handler_call
     FROM pg_catalog.pg_proc p WHERE p.oid = handler_id AND p.prokind = ''f'' AND has_function_privilege(p.oid, ''EXECUTE'');
-    -- upgrades/0.23.0.sql disables the procedure in this way.
-    IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = ''@alkstore@.run_jobs''::regproc) THEN
-      RAISE EXCEPTION ''run_jobs is disabled, because Python packages before 0.23.0 would refuse this schema''
-        USING ERRCODE = ''object_not_in_prerequisite_state'', HINT = format(
-          ''If none is in use, run as the owner: ALTER PROCEDURE \x25s SECURITY INVOKER;'', ''@alkstore@.run_jobs''::regproc);
-    ELSIF handler_id IS NULL AND jsonb_handler_id IS NOT NULL THEN
+    IF handler_id IS NULL AND jsonb_handler_id IS NOT NULL THEN
       RAISE EXCEPTION ''invalid_option: handler \x25 takes its payload as jsonb, but must take json'', handler
         USING ERRCODE = ''AK003'', HINT = ''Declare it with (payload json, queue text), and use payload::jsonb inside it.'';
     ELSIF handler_call IS NULL THEN
@@ -14706,11 +14622,6 @@ DECLARE
   more boolean;
 BEGIN
   SET LOCAL search_path = pg_catalog, pg_temp;
-  IF (SELECT p.prosecdef FROM pg_catalog.pg_proc p WHERE p.oid = ''@alkstore@.sweep_all''::regproc) THEN  -- see upgrades/0.23.0.sql
-    RAISE EXCEPTION ''sweep_all is disabled, because Python packages before 0.23.0 would refuse this schema''
-      USING ERRCODE = ''object_not_in_prerequisite_state'',
-            HINT = format(''If none is in use, run as the owner: ALTER PROCEDURE \x25s SECURITY INVOKER;'', ''@alkstore@.sweep_all''::regproc);
-  END IF;
   COMMIT;  -- fails inside a transaction block, even if there is nothing to sweep
   SET LOCAL search_path = pg_catalog, pg_temp;
   SET TRANSACTION ISOLATION LEVEL READ COMMITTED;  -- at a stricter level, a sweep fails on rows that workers change
@@ -14744,94 +14655,86 @@ COMMENT ON PROCEDURE @alkstore@.sweep_all() IS
 Example:
   CALL alkstore.sweep_all();'';
 
--- Upgrade step from versions before 0.23.0, which runs after the procedures are created. It disables them where they would lock out
--- older programs.
+-- Upgrade step from versions before 0.32.0. It runs after the functions are created.
 --
--- A Python package before 0.23.0 opens a schema only if its role trusts the owner (core/installed.sql), or if every public routine
--- is SECURITY DEFINER. With that attribute a procedure cannot commit, so it raises an error that says how to enable it. Later
--- upgrades keep the owner''s choice, and so does an extension''s dump (core/dumps.sql).
+-- Changes: the schedules and jobs of periodic tasks of 0.7.0 to 0.9.0, and _batch. It renames the functions that nothing calls
+--   to _old_<name>, for core/upgraded.sql to drop.
 DO \x24\x24
 DECLARE
-  is_upgrade boolean := current_setting(''alkstore.upgrade_from'') <> '''';
-  is_disabled boolean := CASE WHEN is_upgrade THEN nullif(current_setting(''alkstore.procedures_disabled''), '''') END;
+  old record;
+  late_s bigint;
+  payload json;
 BEGIN
-  IF is_disabled IS NULL THEN
-    SELECT NOT owner.rolsuper AND owner.oid <> d.datdba AND CASE
-      WHEN is_upgrade THEN EXISTS (SELECT FROM aclexplode(n.nspacl) a WHERE a.grantee <> owner.oid)
-      -- An extension is being restored (extension.sql), and its grants are not known yet.
-      ELSE current_setting(''alkstore.as_extension'', true) = ''on'' AND current_setting(''row_security'') = ''off'' END
-    INTO is_disabled
-    FROM pg_catalog.pg_namespace n JOIN pg_catalog.pg_roles owner ON owner.oid = n.nspowner, pg_catalog.pg_database d
-    WHERE n.oid = to_regnamespace(''@alkstore@'') AND d.datname = current_database();
+  IF (nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,32,0}'') IS NOT TRUE THEN
+    RETURN;
   END IF;
-  IF is_disabled THEN
-    ALTER PROCEDURE @alkstore@.run_jobs SECURITY DEFINER;
-    ALTER PROCEDURE @alkstore@.sweep_all SECURITY DEFINER;
+  FOR old IN
+    SELECT p.oid::regprocedure AS signature, p.proname AS name FROM pg_catalog.pg_proc p
+    WHERE p.pronamespace = to_regnamespace(''@alkstore@'') AND (
+      p.proname = ANY (''{_alone,_move_turn,_pick,_pick_from_mark,_pick_merged,_pick_slowly,_unswept_tenants}'')
+      OR (p.proname, p.pronargs) IN ((''_admit'', 2), (''_claim'', 3), (''_lock_to_end'', 4), (''_sweep_expired'', 1)))
+  LOOP
+    EXECUTE format(''ALTER FUNCTION \x25s RENAME TO \x25I'', old.signature, ''_old_'' || old.name || old.signature::oid::text);
+  END LOOP;
+
+  -- A parent that got its children during an upgrade from before 0.14.0 has no row in _batch.
+  FOR old IN SELECT j.id FROM @alkstore@._job j WHERE j.gated AND NOT EXISTS (SELECT FROM @alkstore@._batch b WHERE b.job_id = j.id) LOOP
+    PERFORM @alkstore@._open_batch(old.id);
+  END LOOP;
+
+  -- Such a schedule enqueued its own payload, a declaration. It now enqueues the task''s job. A daily one becomes a calendar, which
+  -- the next worker fills. Its next run is at most 21 hours before next_run_at, and the previous one at least that long.
+  FOR old IN
+    SELECT s.name, s.next_run_at, s.payload AS task, s.payload -> ''options'' AS options, s.payload ->> ''periodic'' NOT LIKE ''@\x25'' AS is_daily
+    FROM @alkstore@._schedule s
+    WHERE CASE WHEN s.max_attempts = 25 AND s.payload::text LIKE ''{"periodic"\x3a\x25"job"\x3a\x25"options"\x3a\x25'' THEN
+      NOT EXISTS (SELECT FROM @alkstore@._schedule_detail d WHERE d.name = s.name AND d.catch_up IS NOT NULL) END
+  LOOP
+    DELETE FROM @alkstore@._schedule_detail d WHERE d.name = old.name;
+    INSERT INTO @alkstore@._schedule_detail (
+      name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until)
+    VALUES (
+      old.name, CASE WHEN old.is_daily THEN ''all'' ELSE ''merge'' END, old.task -> ''job'', (old.options ->> ''visibility_timeout_s'')::bigint,
+      (old.options ->> ''backoff_base_s'')::bigint, (old.options ->> ''dead_letter_retention_s'')::bigint,
+      CASE WHEN old.is_daily THEN old.next_run_at - interval ''21 h'' END);
+    UPDATE @alkstore@._schedule s SET
+      max_attempts = coalesce((old.options ->> ''max_attempts'')::bigint, 3), expires_s = (old.options ->> ''expires_s'')::bigint,
+      unique_key = coalesce(old.options ->> ''unique_key'', s.unique_key), serial_key = old.options ->> ''serial_key''
+    WHERE s.name = old.name;
+    UPDATE @alkstore@._schedule s SET spec = ''daily at '' || (old.task ->> ''periodic''), interval_s = 0, next_run_at = ''9999-01-01 00\x3a00\x3a00+00''
+    WHERE s.name = old.name AND old.is_daily;
+  END LOOP;
+
+  -- The jobs that those schedules have enqueued become the jobs of their tasks. Without periodic tasks, no job is read.
+  IF NOT EXISTS (SELECT FROM @alkstore@._schedule s WHERE s.payload::text LIKE ''{"periodic"\x3a\x25'') THEN
+    RETURN;
   END IF;
+  FOR old IN
+    SELECT j.id, j.queue, j.unique_key, j.is_dead, j.payload AS task, j.payload -> ''options'' AS options, least(j.run_at, j.created_at) AS run_at
+    FROM (
+      SELECT l.id, l.queue, l.payload, l.run_at, l.created_at, l.max_attempts, l.unique_key, false AS is_dead FROM @alkstore@._job l
+      UNION ALL SELECT d.id, d.queue, d.payload, d.run_at, d.created_at, d.max_attempts, NULL, true FROM @alkstore@._dead_job d) j
+    WHERE CASE WHEN j.max_attempts = 25 THEN j.payload::text LIKE ''{"periodic"\x3a\x25"job"\x3a\x25"options"\x3a\x25'' END
+    ORDER BY j.id
+  LOOP
+    payload := CASE WHEN old.task ->> ''periodic'' LIKE ''@\x25'' THEN old.task -> ''job'' ELSE format(
+      ''\x25s,"scheduled_for"\x3a"\x25s[\x25s]"}'', left(old.task ->> ''job'', -1), to_char(old.run_at AT TIME ZONE ''UTC'', ''YYYY-MM-DD"T"HH24"\x3a"MI"\x3a"SS"Z"''),
+      split_part(old.task ->> ''periodic'', '' '', 2))::json END;
+    IF old.is_dead THEN
+      PERFORM @alkstore@.set_payload(old.queue, old.id, payload);
+      CONTINUE;
+    END IF;
+    PERFORM @alkstore@.cancel(old.queue, old.id);
+    late_s := extract(epoch FROM @alkstore@._now() - old.run_at);
+    CONTINUE WHEN (old.options ->> ''expires_s'')::bigint <= late_s;
+    PERFORM @alkstore@.enqueue(
+      old.queue, payload, NULL, CASE WHEN old.options ->> ''serial_key'' IS NULL THEN old.run_at END, (old.options ->> ''priority'')::bigint,
+      (old.options ->> ''expires_s'')::bigint - late_s, (old.options ->> ''max_attempts'')::bigint,
+      (old.options ->> ''visibility_timeout_s'')::bigint, (old.options ->> ''backoff_base_s'')::bigint,
+      (old.options ->> ''dead_letter_retention_s'')::bigint,
+      coalesce(old.options ->> ''unique_key'', old.unique_key), old.options ->> ''serial_key'');
+  END LOOP;
 END \x24\x24;
-
--- The current code calls nothing in this file. A call that is blocked during an upgrade resumes with its old function
--- body, which needs these functions. Each comment names the last release that does. upgrades/0.9.0.sql and 0.11.0.sql
--- have three more.
-
--- Claims of 0.3.
-CREATE OR REPLACE FUNCTION @alkstore@._alone(j @alkstore@._job) RETURNS boolean
-LANGUAGE sql IMMUTABLE
-AS \x24\x24 SELECT (j.lapsed OR j.claim_expires_at IS NOT NULL) AND j.max_attempts - j.attempts + j.released = 1 \x24\x24;
-CREATE OR REPLACE FUNCTION @alkstore@._pick(j @alkstore@._job) RETURNS bigint
-LANGUAGE sql IMMUTABLE
-AS \x24\x24
-  SELECT CASE WHEN @alkstore@._alone(j) OR j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL THEN -j.id ELSE j.id END
-\x24\x24;
-
--- Claims of 0.8, if their jobs expire meanwhile.
-CREATE OR REPLACE FUNCTION @alkstore@._claim(queue text, worker_id text, n bigint) RETURNS SETOF @alkstore@.claimed_job
-LANGUAGE plpgsql VOLATILE
-AS \x24\x24
-BEGIN
-  RETURN QUERY
-  SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
-    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(_claim.queue, _claim.worker_id, n, NULL, true, NULL, NULL) c;
-END \x24\x24;
-
--- Claims of 0.24. They negate the IDs of jobs that need a choice, and expect a refused job''s negated ID at the end.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_slowly(
-  queue text, moment timestamptz, wanted bigint, picked bigint[], mark bigint[], pages bigint, rows_read bigint,
-  capacity bigint DEFAULT NULL, idle boolean DEFAULT true)
-RETURNS bigint[]
-LANGUAGE sql VOLATILE
-AS \x24\x24
-  SELECT array_remove(p.ids || -p.refused, NULL)
-  FROM @alkstore@._pick_in_rounds(
-    queue, moment, wanted, (SELECT array_agg(abs(id)) FROM unnest(picked) id), mark, pages, rows_read, capacity, idle) p
-\x24\x24;
-
--- Claims of 0.24. NULL makes them scan from the beginning.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_from_mark(
-  queue text, moment timestamptz, wanted bigint, pages bigint, capacity bigint, idle boolean,
-  OUT picked bigint[], OUT row_ids tid[], OUT new_attempts bigint[], OUT longest_s bigint)
-LANGUAGE sql IMMUTABLE
-AS \x24\x24 SELECT NULL::bigint[], NULL::tid[], NULL::bigint[], NULL::bigint \x24\x24;
-
--- claim_next of 0.24.
-CREATE OR REPLACE FUNCTION @alkstore@._move_turn(INOUT turn @alkstore@._turn, name text)
-LANGUAGE plpgsql IMMUTABLE
-AS \x24\x24
-BEGIN
-  turn.goal := @alkstore@._goal_after(turn.goal, turn.served, name);
-  turn.served := name;
-END \x24\x24;
-
--- No blocked call needs this function, because its callers already had their locks on _job. It exists because a dump of
--- the extension from 0.23 or 0.24 can name it in a GRANT.
-CREATE OR REPLACE FUNCTION @alkstore@._pick_merged(
-  queue text, moment timestamptz, wanted bigint, mark bigint[], due bigint[], passed text[], max_rows bigint,
-  capacity bigint)
-RETURNS bigint[]
-LANGUAGE sql IMMUTABLE
-AS \x24\x24 SELECT ''{}''::bigint[] \x24\x24;
 
 -- The grant_* functions give a role the privileges of an application, producer, worker, scheduler, viewer or operator, as in
 -- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
@@ -15191,7 +15094,7 @@ END \x24\x24;
 --
 -- Nothing is dropped with CASCADE, so a user''s object that depends on an old one fails the upgrade instead of disappearing.
 --
--- Changes: the replaced tables and sequences, and privileges; _setting in an upgrade from 0.1.0.
+-- Changes: the replaced tables and sequences, and privileges.
 -- Locks: relies on the table locks that core/upgrade.sql took.
 DO \x24\x24
 DECLARE
@@ -15247,9 +15150,6 @@ BEGIN
       PERFORM set_config(''role'', owner_role, true);
     END IF;
   END LOOP;
-
-  -- Listeners written for 0.1.0 do not call wake_channel, so they depend on unconditional notifications.
-  PERFORM @alkstore@.set_notify_default(''always'') WHERE current_setting(''alkstore.upgrade_from'')::int[] < ''{0,2,0}'';
 
   -- A sequence that a repair has recreated starts at 1.
   IF current_setting(''alkstore.new_sequences'')::boolean THEN

@@ -1,4 +1,4 @@
--- Installs alkstore 0.31.0 on SQLite, or upgrades an earlier version.
+-- Installs alkstore 0.32.0 on SQLite, or upgrades an earlier version.
 SAVEPOINT alkstore_install;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_install_error (reason TEXT NOT NULL);
@@ -29,7 +29,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.31.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.32.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 --> statement-breakpoint
@@ -6413,6 +6413,56 @@ CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idem
 --> statement-breakpoint
 CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (key, tenant);
 --> statement-breakpoint
+CREATE TABLE __alkstore_old_timer AS
+SELECT name, next_run_at, payload AS task, payload -> 'options' AS options, payload ->> 'periodic' NOT GLOB '@*' AS is_daily
+FROM main.__alkstore_schedule_2
+WHERE max_attempts = 25 AND payload GLOB '{"periodic":*"job":*"options":*' AND name NOT IN (SELECT name FROM main.alkstore_schedule_details);
+--> statement-breakpoint
+INSERT OR REPLACE INTO main.__alkstore_schedule_detail (
+  name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until, job_ids)
+SELECT
+  name, iif(is_daily, 'all', 'merge'), task -> 'job', options ->> 'visibility_timeout_s', options ->> 'backoff_base_s',
+  options ->> 'dead_letter_retention_s', iif(is_daily, next_run_at - 21 * 3600, NULL), '[]'
+FROM main.__alkstore_old_timer;
+--> statement-breakpoint
+UPDATE main.__alkstore_schedule_2 AS s SET
+  max_attempts = coalesce(options ->> 'max_attempts', 3), expires_s = options ->> 'expires_s',
+  unique_key = coalesce(options ->> 'unique_key', unique_key), serial_key = options ->> 'serial_key',
+  spec = iif(is_daily, 'daily at ' || (task ->> 'periodic'), spec), interval_s = iif(is_daily, 0, interval_s),
+  next_run_at = iif(is_daily, 253370764800, s.next_run_at)
+FROM main.__alkstore_old_timer t WHERE t.name = s.name;
+--> statement-breakpoint
+DROP TABLE main.__alkstore_old_timer;
+--> statement-breakpoint
+CREATE TABLE __alkstore_old_timer AS
+SELECT j.id, j.queue, j.is_dead, j.run_at, j.payload -> 'options' AS options,
+  (SELECT k.unique_key FROM main.__alkstore_key k WHERE k.id = j.id) AS unique_key, iif(
+  j.payload ->> 'periodic' GLOB '@*', j.payload -> 'job',
+  json_set(j.payload -> 'job', '$.scheduled_for', replace(datetime(j.run_at, 'unixepoch'), ' ', 'T') || 'Z['
+    || substr(j.payload ->> 'periodic', instr(j.payload ->> 'periodic', ' ') + 1) || ']')) AS payload
+FROM main.alkstore_version v CROSS JOIN (
+  SELECT id, queue, payload, max_attempts, min(run_at, created_at) AS run_at, 0 AS is_dead FROM main.__alkstore_job_2
+  UNION ALL SELECT id, queue, payload, max_attempts, min(run_at, created_at), 1 FROM main.__alkstore_dead_job) j
+WHERE v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) BETWEEN 7 AND 31
+  AND EXISTS (SELECT 1 FROM main.__alkstore_schedule_2 s WHERE s.payload GLOB '{"periodic":*')
+  AND j.max_attempts = 25 AND j.payload GLOB '{"periodic":*"job":*"options":*';
+--> statement-breakpoint
+INSERT INTO main.alkstore_set_payload (queue, job_id, payload) SELECT queue, id, payload FROM main.__alkstore_old_timer WHERE is_dead;
+--> statement-breakpoint
+INSERT INTO main.alkstore_cancel (queue, job_id) SELECT queue, id FROM main.__alkstore_old_timer WHERE NOT is_dead;
+--> statement-breakpoint
+INSERT INTO main.alkstore_enqueue (
+  queue, payload, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+  unique_key, serial_key)
+SELECT
+  queue, payload, iif(options ->> 'serial_key' IS NULL, run_at, NULL), options ->> 'priority', (options ->> 'expires_s') - (now - run_at),
+  options ->> 'max_attempts', options ->> 'visibility_timeout_s', options ->> 'backoff_base_s', options ->> 'dead_letter_retention_s',
+  coalesce(options ->> 'unique_key', unique_key), options ->> 'serial_key'
+FROM main.__alkstore_old_timer, main.__alkstore_clock
+WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER BY id;
+--> statement-breakpoint
+DROP TABLE main.__alkstore_old_timer;
+--> statement-breakpoint
 DELETE FROM main.sqlite_sequence
 WHERE name = 'alkstore_enqueue' AND seq = 0
   AND (EXISTS (SELECT 1 FROM main.__alkstore_job_2) OR EXISTS (SELECT 1 FROM main.__alkstore_dead_job)
@@ -6510,7 +6560,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 --> statement-breakpoint
 DROP VIEW main.alkstore_version;
 --> statement-breakpoint
-CREATE VIEW alkstore_version(version) AS SELECT '0.31.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.32.0';
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_install_error AS SELECT 'lost' AS reason;
 --> statement-breakpoint

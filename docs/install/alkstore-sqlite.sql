@@ -1,4 +1,4 @@
--- alkstore 0.31.0 for SQLite (3.38 or later), in one file.
+-- alkstore 0.32.0 for SQLite (3.38 or later), in one file.
 -- In the sqlite3 shell, run `.timeout 10000` first to wait for other writers.
 --
 -- alkstore is a durable job queue made of tables, views and triggers. It has no daemon and no timer: all work happens inside
@@ -93,7 +93,7 @@ FROM (
     new_version, '[' || replace(new_version, '.', ',') || ']' AS n
   FROM (
     -- Read from the view's text, because a query on a view that does not exist would fail.
-    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.31.0' AS new_version
+    SELECT substr(rest, 1, instr(rest, '''') - 1) AS version, '0.32.0' AS new_version
     FROM (SELECT substr(sql, instr(sql, '''') + 1) AS rest FROM sqlite_schema WHERE name = 'alkstore_version')))
 WHERE (f ->> 0, f ->> 1, f ->> 2) > (n ->> 0, n ->> 1, n ->> 2);
 
@@ -4632,7 +4632,7 @@ CREATE TABLE IF NOT EXISTS __alkstore_planned_run (
 ) WITHOUT ROWID;
 
 -- What replacing a schedule keeps: its pause, and the record of its runs. The row is created when it is first needed.
--- A lost table, or the Django flush of a release before 0.13.0, can leave a row without a schedule. A new schedule deletes it.
+-- A lost table can leave a row without a schedule. A new schedule deletes it.
 CREATE TABLE IF NOT EXISTS __alkstore_schedule_state (
   name             TEXT PRIMARY KEY,
   paused_at        INTEGER,
@@ -4751,8 +4751,7 @@ END;
 -- away from it. Otherwise, an application that registers its schedules at every startup could postpone them forever. If nothing
 -- differs, the row is not written.
 --
--- A calendar that becomes an interval keeps an earlier next_run_at. A worker of a release before 0.10.0 turns a daily calendar into
--- '@every 1d', and must not skip its next run.
+-- A calendar that becomes an interval keeps an earlier next_run_at.
 CREATE VIEW IF NOT EXISTS __alkstore_schedule_set(
   name, spec, interval_s, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key, now) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -6718,7 +6717,7 @@ WHERE parent_queue IS NOT NULL;
 -- jobs without reading the rest. alkstore_jobs cannot do that, because its condition column is computed.
 -- python/alkstore/ops/job_order.py explains how they are combined.
 --
--- The views are private, but the Python package of an earlier release reads them, so keep their names and columns.
+-- The views are private, but the Python package of the previous release reads them during a deploy.
 
 -- The ready index, by (queue, priority DESC, run_at, job_id). A claimed job in this index has lapsed.
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_claim AS
@@ -8490,6 +8489,56 @@ CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_prune ON __alkstore_idem
 -- For alkstore_idempotency_keys. The tenant is a column, because Rails and Alembic cannot read an index on an expression.
 CREATE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_lookup ON __alkstore_idempotency_key_2 (key, tenant);
 
+-- Upgrade step from versions before 0.32.0, for the periodic tasks of 0.7.0 to 0.9.0. The PostgreSQL step explains it.
+-- alkstore_version still shows the earlier version, so later runs of the installer read no jobs.
+CREATE TABLE __alkstore_old_timer AS
+SELECT name, next_run_at, payload AS task, payload -> 'options' AS options, payload ->> 'periodic' NOT GLOB '@*' AS is_daily
+FROM main.__alkstore_schedule_2
+WHERE max_attempts = 25 AND payload GLOB '{"periodic":*"job":*"options":*' AND name NOT IN (SELECT name FROM main.alkstore_schedule_details);
+
+INSERT OR REPLACE INTO main.__alkstore_schedule_detail (
+  name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until, job_ids)
+SELECT
+  name, iif(is_daily, 'all', 'merge'), task -> 'job', options ->> 'visibility_timeout_s', options ->> 'backoff_base_s',
+  options ->> 'dead_letter_retention_s', iif(is_daily, next_run_at - 21 * 3600, NULL), '[]'
+FROM main.__alkstore_old_timer;
+
+UPDATE main.__alkstore_schedule_2 AS s SET
+  max_attempts = coalesce(options ->> 'max_attempts', 3), expires_s = options ->> 'expires_s',
+  unique_key = coalesce(options ->> 'unique_key', unique_key), serial_key = options ->> 'serial_key',
+  spec = iif(is_daily, 'daily at ' || (task ->> 'periodic'), spec), interval_s = iif(is_daily, 0, interval_s),
+  next_run_at = iif(is_daily, 253370764800, s.next_run_at)
+FROM main.__alkstore_old_timer t WHERE t.name = s.name;
+
+DROP TABLE main.__alkstore_old_timer;
+
+CREATE TABLE __alkstore_old_timer AS
+SELECT j.id, j.queue, j.is_dead, j.run_at, j.payload -> 'options' AS options,
+  (SELECT k.unique_key FROM main.__alkstore_key k WHERE k.id = j.id) AS unique_key, iif(
+  j.payload ->> 'periodic' GLOB '@*', j.payload -> 'job',
+  json_set(j.payload -> 'job', '$.scheduled_for', replace(datetime(j.run_at, 'unixepoch'), ' ', 'T') || 'Z['
+    || substr(j.payload ->> 'periodic', instr(j.payload ->> 'periodic', ' ') + 1) || ']')) AS payload
+FROM main.alkstore_version v CROSS JOIN (
+  SELECT id, queue, payload, max_attempts, min(run_at, created_at) AS run_at, 0 AS is_dead FROM main.__alkstore_job_2
+  UNION ALL SELECT id, queue, payload, max_attempts, min(run_at, created_at), 1 FROM main.__alkstore_dead_job) j
+WHERE v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) BETWEEN 7 AND 31
+  AND EXISTS (SELECT 1 FROM main.__alkstore_schedule_2 s WHERE s.payload GLOB '{"periodic":*')
+  AND j.max_attempts = 25 AND j.payload GLOB '{"periodic":*"job":*"options":*';
+
+INSERT INTO main.alkstore_set_payload (queue, job_id, payload) SELECT queue, id, payload FROM main.__alkstore_old_timer WHERE is_dead;
+INSERT INTO main.alkstore_cancel (queue, job_id) SELECT queue, id FROM main.__alkstore_old_timer WHERE NOT is_dead;
+INSERT INTO main.alkstore_enqueue (
+  queue, payload, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
+  unique_key, serial_key)
+SELECT
+  queue, payload, iif(options ->> 'serial_key' IS NULL, run_at, NULL), options ->> 'priority', (options ->> 'expires_s') - (now - run_at),
+  options ->> 'max_attempts', options ->> 'visibility_timeout_s', options ->> 'backoff_base_s', options ->> 'dead_letter_retention_s',
+  coalesce(options ->> 'unique_key', unique_key), options ->> 'serial_key'
+FROM main.__alkstore_old_timer, main.__alkstore_clock
+WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER BY id;
+
+DROP TABLE main.__alkstore_old_timer;
+
 
 -- Repairs, the version number and the final check
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
@@ -8619,7 +8668,7 @@ DROP TABLE IF EXISTS main.__alkstore_refusal;
 -- Example:
 --   SELECT version FROM alkstore_version;
 DROP VIEW main.alkstore_version;
-CREATE VIEW alkstore_version(version) AS SELECT '0.31.0';
+CREATE VIEW alkstore_version(version) AS SELECT '0.32.0';
 
 -- Roll back everything if the sqlite3 shell has continued after an error. There are three cases: a check recorded a reason, the
 -- error ended the transaction (the error table is then gone, and is recreated with a row), or an object is missing. Copying the
