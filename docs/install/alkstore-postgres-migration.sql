@@ -87,39 +87,40 @@ BEGIN
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write,
           _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _refuse_write, _write_dead_job,
           _write_limit, _write_schedule}''::pg_catalog.name[]),
-        (''function'', ''{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_task_activity, _admit, _admit_claim,
-          _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence, _advance_stream_sequences,
-          _allowance, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _begin, _begin_cancel, _bury,
-          _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel, _charge_limits,
-          _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations, _check_histogram,
-          _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload, _check_public_name,
-          _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _choose_runs, _claim, _claim_shares,
-          _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delete_attempts, _delete_ended_batches,
-          _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent, _empty_batch, _end_claims,
-          _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys,
-          _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until, _find_erasable, _find_limit,
-          _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children, _free_serial_key, _give_up_on_ring,
-          _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child, _has_pauses,
-          _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan, _is_mostly_dead, _is_of_tenant,
-          _is_orphan, _is_outdated, _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors,
-          _lane_key, _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end,
-          _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope,
-          _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to,
-          _needs_choice, _needs_write, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch,
-          _open_queues, _open_status, _opens_at, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _past_payload,
-          _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch, _plan,
-          _prepare_publishing, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits, _prune_keys,
-          _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
-          _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse_name, _refuse_write,
-          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
-          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
-          _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one,
-          _settled_offset, _shared_name, _short_scan, _shorten_walk, _start_rotation, _stop_row, _store_keys, _store_limit,
-          _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_queue, _take_turn,
-          _tally_children, _task_name, _trigger, _unswept_page, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
-          _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
-          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
-          active_tenants, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
+        (''function'', ''{_ack_unlocked, _acquire_lock, _add_histograms, _add_keyed, _add_stand_ins, _add_task_activity, _admit,
+          _admit_claim, _admit_shared, _admit_shares, _advance_job_ids, _advance_schedule, _advance_sequence,
+          _advance_stream_sequences, _allowance, _anonymize_children, _awaited_results, _backoff_s, _base_queue, _batch_error,
+          _begin, _begin_cancel, _bury, _bury_exhausted, _caller_sees, _cancel, _cancel_serial, _cancel_unlocked,
+          _cancel_unstarted, _channel, _charge_limits, _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump,
+          _check_durations, _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options,
+          _check_payload, _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose,
+          _choose_runs, _claim, _claim_shares, _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delete_attempts,
+          _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences, _drop_spent,
+          _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call, _enqueue, _enqueue_keyed,
+          _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings, _erase_window, _extended_until,
+          _find_erasable, _find_limit, _find_mark, _find_parent_queues, _fire, _fire_keyed, _fire_runs, _forget_children,
+          _free_serial_key, _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits,
+          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _in_step, _interval_s, _is_long_scan,
+          _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked,
+          _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _lane_key, _latest_receipt, _lease, _leave, _limit_key,
+          _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked, _look_again, _lose_result, _make_way, _mark_batch,
+          _mark_key, _mark_next_nested, _mark_scope, _max_catch_up, _max_passed, _max_turns, _may_notify, _may_prefetch_slots,
+          _merge_task_activity, _move_to, _needs_choice, _needs_write, _next_offsets, _next_planned, _next_turns, _notice_form,
+          _notify, _notify_if_always, _now, _open_batch, _open_claim, _open_queues, _open_status, _opens_at, _outbox_queue,
+          _pages_read, _parent_queue_form, _pass_quota, _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs,
+          _pick_shares, _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _promote, _promote_tenants,
+          _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
+          _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
+          _record_lapses, _record_skips, _refuse, _refuse_name, _refuse_write, _reject, _rejoin, _rejoin_batches, _release,
+          _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults,
+          _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule,
+          _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan,
+          _shorten_walk, _skip_lost_numbers, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations,
+          _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name,
+          _trigger, _unswept_page, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
+          _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
+          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
+          add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
           claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
           erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
           get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
@@ -437,7 +438,7 @@ BEGIN
     (10, ''_keyed_job'', ''SHARE''),
     (11, ''_attempt'', ''SHARE''),
     (12, ''_child'', ''SHARE''),
-    (13, ''_batch'', ''SHARE''),
+    (13, ''_batch'', CASE WHEN earlier < ''{0,32,0}'' THEN ''ACCESS EXCLUSIVE'' ELSE ''SHARE'' END),
     (14, ''_ended_batch'', ''SHARE''),
     (15, ''_status'', ''SHARE''),
     (16, ''_task_activity'', ''SHARE''),
@@ -682,6 +683,95 @@ DO \x24\x24
 BEGIN
   IF nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,26,0}'' THEN
     ALTER TABLE IF EXISTS @alkstore@._idempotency_key ADD COLUMN IF NOT EXISTS task text COLLATE "C";
+  END IF;
+END \x24\x24;
+
+-- Upgrade step from versions before 0.32.0. It runs after the functions are created.
+--
+-- Changes: the schedules and jobs of periodic tasks of 0.7.0 to 0.9.0, and _batch. It renames the functions that nothing calls
+--   to _old_<name>, for core/upgraded.sql to drop.
+DO \x24\x24
+DECLARE
+  old record;
+  late_s bigint;
+  payload json;
+BEGIN
+  IF (nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,32,0}'') IS NOT TRUE THEN
+    RETURN;
+  END IF;
+  FOR old IN
+    SELECT p.oid::regprocedure AS signature, p.proname AS name FROM pg_catalog.pg_proc p
+    WHERE p.pronamespace = to_regnamespace(''@alkstore@'') AND (
+      p.proname = ANY (''{_alone,_move_turn,_pick,_pick_from_mark,_pick_merged,_pick_slowly,_unswept_tenants}'')
+      OR (p.proname, p.pronargs) IN ((''_admit'', 2), (''_claim'', 3), (''_lock_to_end'', 4), (''_sweep_expired'', 1)))
+  LOOP
+    EXECUTE format(''ALTER FUNCTION \x25s RENAME TO \x25I'', old.signature, ''_old_'' || old.name || old.signature::oid::text);
+  END LOOP;
+
+  -- A parent that got its children during an upgrade from before 0.14.0 has no row in _batch.
+  FOR old IN SELECT j.id FROM @alkstore@._job j WHERE j.gated AND NOT EXISTS (SELECT FROM @alkstore@._batch b WHERE b.job_id = j.id) LOOP
+    PERFORM @alkstore@._open_batch(old.id);
+  END LOOP;
+
+  -- Such a schedule enqueued its own payload, a declaration. It now enqueues the task''s job. A daily one becomes a calendar, which
+  -- the next worker fills. Its next run is at most 21 hours before next_run_at, and the previous one at least that long.
+  FOR old IN
+    SELECT s.name, s.next_run_at, s.payload AS task, s.payload -> ''options'' AS options, s.payload ->> ''periodic'' NOT LIKE ''@\x25'' AS is_daily
+    FROM @alkstore@._schedule s
+    WHERE CASE WHEN s.max_attempts = 25 AND s.payload::text LIKE ''{"periodic"\x3a\x25"job"\x3a\x25"options"\x3a\x25'' THEN
+      NOT EXISTS (SELECT FROM @alkstore@._schedule_detail d WHERE d.name = s.name AND d.catch_up IS NOT NULL) END
+  LOOP
+    DELETE FROM @alkstore@._schedule_detail d WHERE d.name = old.name;
+    INSERT INTO @alkstore@._schedule_detail (
+      name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, fired_until)
+    VALUES (
+      old.name, CASE WHEN old.is_daily THEN ''all'' ELSE ''merge'' END, old.task -> ''job'', (old.options ->> ''visibility_timeout_s'')::bigint,
+      (old.options ->> ''backoff_base_s'')::bigint, (old.options ->> ''dead_letter_retention_s'')::bigint,
+      CASE WHEN old.is_daily THEN old.next_run_at - interval ''21 h'' END);
+    UPDATE @alkstore@._schedule s SET
+      max_attempts = coalesce((old.options ->> ''max_attempts'')::bigint, 3), expires_s = (old.options ->> ''expires_s'')::bigint,
+      unique_key = coalesce(old.options ->> ''unique_key'', s.unique_key), serial_key = old.options ->> ''serial_key''
+    WHERE s.name = old.name;
+    UPDATE @alkstore@._schedule s SET spec = ''daily at '' || (old.task ->> ''periodic''), interval_s = 0, next_run_at = ''9999-01-01 00\x3a00\x3a00+00''
+    WHERE s.name = old.name AND old.is_daily;
+  END LOOP;
+
+  -- The jobs that those schedules have enqueued become the jobs of their tasks. Without periodic tasks, no job is read.
+  IF NOT EXISTS (SELECT FROM @alkstore@._schedule s WHERE s.payload::text LIKE ''{"periodic"\x3a\x25'') THEN
+    RETURN;
+  END IF;
+  FOR old IN
+    SELECT j.id, j.queue, j.unique_key, j.is_dead, j.payload AS task, j.payload -> ''options'' AS options, least(j.run_at, j.created_at) AS run_at
+    FROM (
+      SELECT l.id, l.queue, l.payload, l.run_at, l.created_at, l.max_attempts, l.unique_key, false AS is_dead FROM @alkstore@._job l
+      UNION ALL SELECT d.id, d.queue, d.payload, d.run_at, d.created_at, d.max_attempts, NULL, true FROM @alkstore@._dead_job d) j
+    WHERE CASE WHEN j.max_attempts = 25 THEN j.payload::text LIKE ''{"periodic"\x3a\x25"job"\x3a\x25"options"\x3a\x25'' END
+    ORDER BY j.id
+  LOOP
+    payload := CASE WHEN old.task ->> ''periodic'' LIKE ''@\x25'' THEN old.task -> ''job'' ELSE format(
+      ''\x25s,"scheduled_for"\x3a"\x25s[\x25s]"}'', left(old.task ->> ''job'', -1), to_char(old.run_at AT TIME ZONE ''UTC'', ''YYYY-MM-DD"T"HH24"\x3a"MI"\x3a"SS"Z"''),
+      split_part(old.task ->> ''periodic'', '' '', 2))::json END;
+    IF old.is_dead THEN
+      PERFORM @alkstore@.set_payload(old.queue, old.id, payload);
+      CONTINUE;
+    END IF;
+    PERFORM @alkstore@.cancel(old.queue, old.id);
+    late_s := extract(epoch FROM @alkstore@._now() - old.run_at);
+    CONTINUE WHEN (old.options ->> ''expires_s'')::bigint <= late_s;
+    PERFORM @alkstore@.enqueue(
+      old.queue, payload, NULL, CASE WHEN old.options ->> ''serial_key'' IS NULL THEN old.run_at END, (old.options ->> ''priority'')::bigint,
+      (old.options ->> ''expires_s'')::bigint - late_s, (old.options ->> ''max_attempts'')::bigint,
+      (old.options ->> ''visibility_timeout_s'')::bigint, (old.options ->> ''backoff_base_s'')::bigint,
+      (old.options ->> ''dead_letter_retention_s'')::bigint,
+      coalesce(old.options ->> ''unique_key'', old.unique_key), old.options ->> ''serial_key'');
+  END LOOP;
+END \x24\x24;
+
+-- Batches gain the column always, without a rewrite. Existing parents still run.
+DO \x24\x24
+BEGIN
+  IF nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,32,0}'' THEN
+    ALTER TABLE IF EXISTS @alkstore@._batch ADD COLUMN IF NOT EXISTS always boolean NOT NULL DEFAULT true;
   END IF;
 END \x24\x24;
 
@@ -1057,6 +1147,36 @@ AS \x24\x24
 -- Changes: the sequences of job IDs, batch IDs and offsets. The session setting alkstore._checked_<sequence OID> records the
 --   sequence''s value at the last check.
 -- Locks: only if a sequence is behind, an exclusive advisory lock, which it waits for and releases right after setval.
+
+-- Names the copy of the database that drew the last numbers. It is a sequence because setval neither waits nor rolls back.
+CREATE SEQUENCE IF NOT EXISTS @alkstore@._origin MINVALUE -9223372036854775808;
+
+-- A restored or promoted copy lacks the latest jobs and events, whose IDs and offsets workers and receivers still hold. It has another
+-- server, timeline or OID, so its first producer skips those numbers. Each session checks once.
+CREATE OR REPLACE FUNCTION @alkstore@._skip_lost_numbers() RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS \x24\x24
+DECLARE
+  own_oid text := ''@alkstore@._origin''::regclass::oid;
+  here bigint := hashtextextended(concat_ws('' '', (pg_control_system()).system_identifier, pg_walfile_name(''0/1''), own_oid), 0);
+BEGIN
+  IF pg_sequence_last_value(''@alkstore@._origin''::regclass) IS DISTINCT FROM here THEN
+    BEGIN
+      PERFORM pg_advisory_xact_lock(hashtextextended(''alkstore._advance_sequence'', 0));
+      PERFORM setval(s, coalesce(pg_sequence_last_value(s), 0) + 100000000)
+      FROM unnest(ARRAY[''@alkstore@._job_id_seq''::regclass, ''@alkstore@._place_event_offset_seq''::regclass]) s
+      WHERE pg_sequence_last_value(''@alkstore@._origin''::regclass) <> here;
+      PERFORM setval(''@alkstore@._origin''::regclass, here);
+      RAISE EXCEPTION ''release the lock'';
+    EXCEPTION WHEN raise_exception THEN
+    END;
+  END IF;
+  PERFORM set_config(''alkstore._origin'', own_oid, false);
+END \x24\x24;
+
+CREATE OR REPLACE FUNCTION @alkstore@._is_new_session() RETURNS boolean
+LANGUAGE sql STABLE
+AS \x24\x24 SELECT current_setting(''alkstore._origin'', true) IS DISTINCT FROM ''@alkstore@._origin''::regclass::oid::text \x24\x24;
 
 -- True if this session has not compared the sequence with the rows yet, or if the sequence has gone back since.
 CREATE OR REPLACE FUNCTION @alkstore@._is_unchecked(sequence regclass) RETURNS boolean
@@ -2172,6 +2292,7 @@ BEGIN
     kept_until, j.queue, CASE WHEN j.claim_expires_at < valid_at THEN ''lapsed'' ELSE _record_attempts.outcome END, j.worker_id,
     _record_attempts.error, CASE WHEN _record_attempts.outcome IN (''done'', ''cancelled'') THEN j.payload END
   FROM @alkstore@._job j WHERE j.id = ANY (job_ids) AND j.claim_expires_at IS NOT NULL
+    AND (j.id > 0) IS TRUE  -- a stand-in has no history
   ON CONFLICT DO NOTHING;
   RETURN true;
 END \x24\x24;
@@ -2733,7 +2854,8 @@ CREATE TABLE IF NOT EXISTS @alkstore@._batch (
   resume_in        bigint,  -- these four say where the next cancel_batch with this ID continues
   resume_after     bigint,
   resume_blocked   bigint,
-  resume_phase     text COLLATE "C"
+  resume_phase     text COLLATE "C",
+  always           boolean NOT NULL DEFAULT true  -- the default serves rows and dumps from before 0.32.0
 )
 WITH (autovacuum_vacuum_scale_factor = 0.01);
 
@@ -2777,8 +2899,8 @@ BEGIN
   SELECT j.queue, j.created_at, (SELECT c.parent_id FROM @alkstore@._child c WHERE c.job_id = _open_batch.job_id) AS parent_id,
     (SELECT count(*) FROM @alkstore@._child c WHERE c.parent_id = _open_batch.job_id) AS added
   INTO job FROM @alkstore@._job j WHERE j.id = _open_batch.job_id;
-  INSERT INTO @alkstore@._batch (job_id, created_at, earlier_attempts, added, queue, parent_id)
-  VALUES (_open_batch.job_id, job.created_at, 0, job.added, job.queue, job.parent_id)
+  INSERT INTO @alkstore@._batch (job_id, created_at, earlier_attempts, added, queue, parent_id, always)
+  VALUES (_open_batch.job_id, job.created_at, 0, job.added, job.queue, job.parent_id, false)
   ON CONFLICT DO NOTHING;
 END \x24\x24;
 
@@ -3002,8 +3124,8 @@ BEGIN
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.add_children(text, bigint, text, bigint[]) IS
 ''Makes the job `job_id` of `queue`, the parent, wait until each of its children has been acked, cancelled or moved to the
-dead-letter queue. The parent then runs even if children failed, and can read which did from `child_jobs`. Enqueue the
-parent first, and create the batch in one transaction. A running child can add more children before its own ack.
+dead-letter queue. The parent then runs if all were acked. Otherwise a claim moves it to the dead-letter queue. Enqueue
+the parent first, and create the batch in one transaction. A running child can add more children before its own ack.
 
 - `child_queue`, `child_ids`: the children. They must be pending or processing, have higher IDs than the parent, and
   have no other parent.
@@ -3017,6 +3139,34 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 
 Example:
   SELECT alkstore.add_children(''''emails'''', 1, ''''parts'''', ARRAY(SELECT alkstore.enqueue_batch(''''parts'''', ''''[1, 2]'''')));'';
+
+-- This is an overload and not a default argument, because the grants in an older dump name the function above.
+CREATE OR REPLACE FUNCTION @alkstore@.add_children(
+  queue text, job_id bigint, child_queue text, child_ids bigint[], always boolean) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS \x24\x24
+BEGIN
+  IF NOT @alkstore@.add_children(queue COLLATE "C", job_id, child_queue COLLATE "C", child_ids) THEN
+    RETURN false;
+  ELSIF always THEN
+    UPDATE @alkstore@._batch b SET always = true WHERE b.job_id = add_children.job_id AND NOT b.always;
+  END IF;
+  RETURN true;
+END \x24\x24;
+COMMENT ON FUNCTION @alkstore@.add_children(text, bigint, text, bigint[], boolean) IS
+''Adds children like the other form, and can let the parent run even if children died or were cancelled.
+
+- `queue`, `job_id`, `child_queue`, `child_ids`: the same as in the other form. Pass no IDs to change an existing batch.
+- `always`: if true, the parent runs however its children end, and can read which failed from `child_jobs`. This applies
+  to the whole batch, and no later call undoes it.
+
+Returns the same as the other form.
+
+Errors: AK001 invalid_name, AK003 invalid_option.
+
+Example:
+  SELECT alkstore.add_children(''''emails'''', 1, ''''parts'''', ARRAY[alkstore.enqueue(''''parts'''', ''''3'''')], always => true);'';
 
 -- The order makes the planner use _child_parent.
 CREATE OR REPLACE FUNCTION @alkstore@._has_live_child(parent bigint) RETURNS boolean
@@ -3046,8 +3196,28 @@ BEGIN
   RETURN waiting;
 END \x24\x24;
 
--- For _choose: parks those of the parents that are marked (cancel_batch.sql), or have a live child and have not started, and returns
--- their IDs. The caller has locked them FOR UPDATE.
+-- The error of a parent that must not run, or NULL. Another tenant''s error is not quoted, because its erasure would miss the copy.
+CREATE OR REPLACE FUNCTION @alkstore@._batch_error(parent bigint) RETURNS text
+LANGUAGE plpgsql STABLE
+AS \x24\x24
+DECLARE
+  parent_queue text := (SELECT b.queue FROM @alkstore@._batch b WHERE b.job_id = parent AND NOT b.always);
+  child record;
+BEGIN
+  IF parent_queue IS NULL THEN
+    RETURN NULL;
+  END IF;
+  SELECT c.job_id, c.outcome INTO child FROM @alkstore@._child c
+  WHERE c.parent_id = parent AND c.outcome < ''live''  -- cancelled or dead
+  ORDER BY c.outcome, -c.job_id
+  LIMIT 1;
+  RETURN ''job '' || child.job_id || '' is '' || child.outcome || coalesce((
+    SELECT '': '' || left(split_part(d.last_error, E''\x5cn'', 1), 1000) FROM @alkstore@._dead_job d
+    WHERE d.id = child.job_id AND split_part(d.queue, ''/tenant='', 2) = split_part(parent_queue, ''/tenant='', 2)), '''');
+END \x24\x24;
+
+-- For _choose: parks those of the parents that are marked (cancel_batch.sql), or have a live child and have not started. Dead-letters
+-- those that a failed child keeps from running. Returns the IDs of both. The caller has locked them FOR UPDATE.
 CREATE OR REPLACE FUNCTION @alkstore@._hold_parents(parent_ids bigint[], moment timestamptz) RETURNS bigint[]
 LANGUAGE plpgsql VOLATILE
 AS \x24\x24
@@ -3057,6 +3227,7 @@ DECLARE
   has_started boolean;
   is_locked boolean;
   parks boolean;
+  error text;
   next_check timestamptz := moment + interval ''1 s'';
   held bigint[] := ''{}''::bigint[];
 BEGIN
@@ -3086,8 +3257,15 @@ BEGIN
       UPDATE @alkstore@._job j SET ready = NULL, due_at = ''infinity'' WHERE j.id = parent;
     ELSE
       -- Any remaining children are ending in open transactions, which will not wake the parent and may still roll back.
-      CONTINUE WHEN NOT (is_locked OR @alkstore@._has_live_child(parent));
-      UPDATE @alkstore@._job j SET ready = false, due_at = next_check WHERE j.id = parent;
+      is_locked := is_locked OR @alkstore@._has_live_child(parent);
+      error := CASE WHEN NOT is_locked THEN @alkstore@._batch_error(parent) END;
+      CONTINUE WHEN NOT is_locked AND error IS NULL;
+      -- A claim must not wait for the locks of an outer batch either.
+      IF is_locked OR @alkstore@._lock_tracked(ARRAY[parent], true) <> ''{}'' THEN
+        UPDATE @alkstore@._job j SET ready = false, due_at = next_check WHERE j.id = parent;
+      ELSE
+        PERFORM @alkstore@._bury(ARRAY[parent], error, moment);
+      END IF;
     END IF;
     held := held || parent;
   END LOOP;
@@ -3257,6 +3435,9 @@ DECLARE
   form text := @alkstore@._notice_form();
   dead record;
 BEGIN
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   PERFORM @alkstore@._advance_job_ids();  -- a sequence that is behind must not keep a job from dying (core/sequences.sql)
   FOR dead IN
     SELECT d.dead_letter_retention_s, format(
@@ -3364,7 +3545,7 @@ BEGIN
       g.backoff_base_s, g.dead_letter_retention_s, g.created_at, g.run_at, g.expires_at, g.worker_id, g.claimed_at,
       g.claim_expires_at, coalesce(_bury.error, g.retry_error), _bury.last_error, moment,
       to_timestamp(date_part(''epoch'', moment) + g.dead_letter_retention_s), g.unique_key, g.serial_key, g.notice
-    FROM gone g
+    FROM gone g WHERE g.id > 0  -- a stand-in (stand_ins.sql) is dropped
   )
   SELECT count(*), array_agg(g.id) FILTER (WHERE coalesce(g.unique_key, g.serial_key) IS NOT NULL), min(g.queue) FILTER (WHERE g.slot),
     array_agg(g.id) FILTER (WHERE g.tracked)
@@ -3471,6 +3652,9 @@ DECLARE
   judged_at timestamptz;
 BEGIN
   queue := @alkstore@._pin_shard(queue);
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   -- The ID sequence can be behind the stored jobs after logical replication (core/sequences.sql).
   IF @alkstore@._is_unchecked(''@alkstore@._job_id_seq''::regclass) THEN
     PERFORM @alkstore@._advance_job_ids();
@@ -3498,6 +3682,9 @@ BEGIN
     WHERE j.id = twin AND j.attempts = 0 AND j.unique_key IS NOT NULL
     FOR KEY SHARE;
     IF FOUND AND (twin_expires_at IS NULL OR twin_expires_at >= @alkstore@._now()) THEN
+      IF (SELECT @alkstore@._task_name(j.payload) FROM @alkstore@._job j WHERE j.id = twin) <> @alkstore@._task_name(payload) THEN
+        RAISE EXCEPTION ''invalid_option: another task has this key: include the task''''s name in the key'' USING ERRCODE = ''AK003'';
+      END IF;
       RETURN NULL;
     END IF;
     IF @alkstore@._is_orphan(twin) THEN
@@ -3813,6 +4000,9 @@ BEGIN
     FROM @alkstore@._check_options(
       moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   END IF;
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   INSERT INTO @alkstore@._job AS j (
     queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
     created_at, run_at, expires_at, ready, due_at)
@@ -3857,6 +4047,9 @@ BEGIN
   -- Most jobs have no options. They are inserted here, because calling _enqueue would make the enqueue 3\x25 slower.
   checked := @alkstore@._check_payload(payload);
   moment := @alkstore@._now();
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   INSERT INTO @alkstore@._job AS j (
     queue, payload, priority, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at, ready, due_at)
   VALUES (enqueue.queue, checked, 0, 3, 300, 5, moment, moment, true, ''-infinity'')
@@ -3908,6 +4101,9 @@ DECLARE
   expires_at timestamptz;
 BEGIN
   batch := @alkstore@._check_batch(payloads);
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   IF serial_key IS NOT NULL THEN
     serial_key := @alkstore@._check_serial(serial_key, delay_s, run_at, expires_s);
   END IF;
@@ -4060,7 +4256,7 @@ BEGIN
     ON CONFLICT DO NOTHING RETURNING k.ctid INTO place;
     added := FOUND;
     EXIT WHEN added;
-    SELECT k.ctid, k.job_id, k.prune_at < moment INTO place, job_id, is_expired FROM @alkstore@._idempotency_key k
+    SELECT k.ctid, k.job_id, k.prune_at < moment, k.task INTO place, job_id, is_expired, task_name FROM @alkstore@._idempotency_key k
     WHERE k.suffix = own_suffix AND k.queue = enqueue_once.queue AND k.key = idempotency_key;
     EXIT WHEN NOT is_expired;
     DELETE FROM @alkstore@._idempotency_key k WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key AND (k.prune_at < moment) IS TRUE;
@@ -4069,6 +4265,7 @@ BEGIN
     job_id := @alkstore@.enqueue(
       queue, payload, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s,
       NULL, serial_key);
+    task_name := NULL;
     json_text := format(''\x25s'', payload);  -- _check_payload explains why this is not a cast
     IF strpos(json_text, ''"task"'') > 0 THEN  -- other payloads are not parsed again
       task_name := @alkstore@._task_name(json_text::json);
@@ -4077,6 +4274,9 @@ BEGIN
     SET job_id = enqueue_once.job_id, task = CASE WHEN octet_length(task_name) <= max_task_bytes THEN task_name END
     WHERE k.ctid = place AND k.key IS NOT DISTINCT FROM idempotency_key;
   ELSE  -- an error must not depend on whether the key is stored
+    IF task_name <> @alkstore@._task_name(@alkstore@._check_payload(payload)) THEN
+      RAISE EXCEPTION ''invalid_option: another task has this key: include the task''''s name in the key'' USING ERRCODE = ''AK003'';
+    END IF;
     PERFORM @alkstore@._check_payload(payload), @alkstore@._check_options(
       moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
     IF serial_key IS NOT NULL THEN
@@ -4370,7 +4570,7 @@ END \x24\x24;
 
 -- Slow path of claim: decides which of the picked jobs may start. claim.sql has the overview, and keys.sql explains `turn`.
 --
--- Changes: _job (ready and due_at), _keyed_job and _child.
+-- Changes: _job (ready and due_at), _keyed_job and _child. For the parent of a failed child, also the tables of bury.sql.
 -- Locks: the picked rows of _job FOR UPDATE. Then, for each serial_key, its head FOR KEY SHARE and the jobs to block, each in _job
 --   before _keyed_job. Locked rows are skipped. _begin waits for at most 1 ms at a time.
 --
@@ -4928,6 +5128,28 @@ AS \x24\x24
   SELECT json_populate_record(NULL::@alkstore@.claim_result, json_build_object(''queue'', queue, ''stopped_by'', reason))
 \x24\x24;
 
+-- PL/pgSQL takes a new snapshot for every query of a VOLATILE function, but not for an assignment that only calls IMMUTABLE ones.
+-- These two functions are marked IMMUTABLE only to keep the snapshot of the caller''s statement. A job that it lacks must wait for the
+-- next claim, because that statement would not see the rows that were committed with the job.
+CREATE OR REPLACE FUNCTION @alkstore@._caller_sees(ids bigint[]) RETURNS bigint[]
+LANGUAGE plpgsql IMMUTABLE
+AS \x24\x24
+BEGIN
+  RETURN ARRAY(SELECT j.id FROM @alkstore@._job j WHERE j.id = ANY (ids));
+END \x24\x24;
+
+CREATE OR REPLACE FUNCTION @alkstore@._open_claim(queue text, worker_id text, n bigint, OUT jobs refcursor)
+LANGUAGE plpgsql IMMUTABLE
+AS \x24\x24
+BEGIN
+  OPEN jobs NO SCROLL FOR
+  SELECT
+    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+  FROM @alkstore@._claim(queue, worker_id, n, NULL, true, NULL, NULL) c
+  ORDER BY c.priority DESC, c.run_at, c.job_id;
+END \x24\x24;
+
 -- Implements all claims. The caller validates the queue name, sets the planner settings and sorts the result.
 -- `capacity` is NULL for claim and outbox_claim, which get no row with stopped_by. `instance` and `request` ask for a
 -- receipt (find_claims.sql).
@@ -4970,6 +5192,9 @@ BEGIN
   -- 3. Lock that many jobs.
   IF wanted > 0 THEN
     picked := @alkstore@._pick_jobs(queue, moment, wanted, capacity, idle);
+    IF capacity IS NULL AND picked.ids <> ''{}'' THEN
+      picked.ids := @alkstore@._caller_sees(picked.ids);
+    END IF;
     IF picked.refused IS NOT NULL THEN
       reason := @alkstore@._why_refused(picked.refused);
     ELSIF cardinality(picked.ids) < wanted THEN
@@ -5028,13 +5253,15 @@ SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bit
 AS \x24\x24
 DECLARE
   queue text COLLATE "C" := @alkstore@._check_public_name(''queue'', queue);
+  jobs refcursor := @alkstore@._open_claim(queue, worker_id COLLATE "C", n);
+  job @alkstore@.claimed_job;
 BEGIN
-  RETURN QUERY
-  SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
-    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(queue, worker_id COLLATE "C", n, NULL, true, NULL, NULL) c
-  ORDER BY c.priority DESC, c.run_at, c.job_id;
+  LOOP
+    FETCH jobs INTO job;
+    EXIT WHEN NOT FOUND;
+    RETURN NEXT job;
+  END LOOP;
+  CLOSE jobs;
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.claim(text, text, bigint) IS
 ''Claims ready jobs for a worker, ordered by priority (highest first), `run_at` and ID. Each claim is a lease that lasts
@@ -5354,7 +5581,8 @@ BEGIN
         WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
         FOR UPDATE);
       IF cardinality(recorded) = 0 THEN
-        RETURN false;  -- the DELETE could see a heartbeat that has committed since, and would ack the job without a record
+        -- The DELETE could see a heartbeat that has committed since, and would ack the job without a record.
+        RETURN @alkstore@._refuse(queue, job_id, attempt);
       END IF;
       PERFORM @alkstore@._record_attempts(recorded, ''done'', NULL, moment, NULL, keep_s);
     END IF;
@@ -5366,7 +5594,8 @@ BEGIN
   IF FOUND THEN
     RETURN FOUND;
   END IF;
-  RETURN ack.attempt IS NOT NULL AND @alkstore@._end_keyed(ack.queue, ack.job_id, ack.attempt, moment);
+  RETURN ack.attempt IS NOT NULL AND @alkstore@._end_keyed(ack.queue, ack.job_id, ack.attempt, moment)
+    OR @alkstore@._refuse(queue, job_id, attempt);
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.ack(text, bigint, bigint) IS
 ''Acknowledges a claimed job as done and deletes it.
@@ -5396,6 +5625,8 @@ DECLARE
   common_attempt bigint := CASE WHEN attempts[1] = ALL (attempts) THEN attempts[1] END;
   first_id bigint := job_ids[1];
   last_id bigint := job_ids[cardinality(job_ids)];
+  given_ids bigint[] := job_ids;
+  given_attempts bigint[] := attempts;
   accepted bigint;
   ended bigint[];
   had_slot boolean;
@@ -5477,6 +5708,9 @@ BEGIN
       PERFORM @alkstore@._leave(ended);
       accepted := accepted + cardinality(ended);
     END IF;
+  END IF;
+  IF accepted < cardinality(given_ids) THEN
+    PERFORM @alkstore@._refuse(queue, g.id, g.attempt) FROM unnest(given_ids, given_attempts) g (id, attempt);
   END IF;
   RETURN accepted;
 END \x24\x24;
@@ -5566,7 +5800,7 @@ BEGIN
   WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
-    RETURN false;
+    RETURN @alkstore@._refuse(queue, job_id, attempt);
   END IF;
   RETURN @alkstore@._retry(queue, job_id, job.used, job.max_attempts, job.backoff_base_s, error COLLATE "C", delay_s);
 END \x24\x24;
@@ -5612,7 +5846,7 @@ BEGIN
     due_at = ''-infinity''
   WHERE j.id = _release.job_id AND j.queue = _release.queue AND j.attempts = _release.attempt AND j.claim_expires_at >= valid_at;
   IF NOT FOUND THEN
-    RETURN false;
+    RETURN @alkstore@._refuse(queue, job_id, attempt);
   END IF;
   IF delay_s > 0 THEN
     due := @alkstore@._now() + make_interval(secs => delay_s);  -- the update may have waited, and the delay starts after that
@@ -5688,7 +5922,8 @@ BEGIN
     WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
     FOR UPDATE);
   moment := @alkstore@._now();  -- the lock may have involved a wait, and the retention period starts after it
-  RETURN 1 = @alkstore@._bury(ids, coalesce(@alkstore@._cut(fail.error COLLATE "C"), ''failed''), moment, NULL, true);
+  RETURN 1 = @alkstore@._bury(ids, coalesce(@alkstore@._cut(fail.error COLLATE "C"), ''failed''), moment, NULL, true)
+    OR @alkstore@._refuse(queue, job_id, attempt);
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.fail(text, bigint, bigint, text) IS
 ''Moves a claimed job to the dead-letter queue immediately, even if it has attempts left.
@@ -5730,6 +5965,10 @@ BEGIN
     due_at = to_timestamp(date_part(''epoch'', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
   WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
     AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
+  IF NOT FOUND AND job_id > 0 THEN
+    PERFORM @alkstore@.heartbeat(queue, -job_id, attempt, extend_s);  -- stand_ins.sql
+    RETURN false;
+  END IF;
   -- If the update waited for the row, the new lease could already have expired. Extend it by the length of the wait.
   waited_s := date_part(''epoch'', @alkstore@._now() - moment);
   IF FOUND AND waited_s > 0 THEN
@@ -6023,7 +6262,7 @@ BEGIN
   IF NOT FOUND THEN
     PERFORM FROM @alkstore@._job j
     WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at;
-    RETURN CASE WHEN FOUND THEN ''locked'' ELSE ''rejected'' END;
+    RETURN CASE WHEN FOUND THEN ''locked'' ELSE @alkstore@._reject(queue, job_id, attempt, outcome, moment) END;
   ELSIF outcome = ''decline'' THEN
     RETURN @alkstore@._decline(queue, job_id, attempt, error, delay_s);
   ELSIF outcome IN (''ack'', ''fail'') OR outcome = ''retry'' AND job.used >= job.max_attempts THEN  -- the job ends
@@ -6163,6 +6402,63 @@ BEGIN
   RETURN ''accepted'';
 END \x24\x24;
 
+-- A stand-in keeps the turn of a serial job that was removed while it was running, until its handler has ended.
+--
+-- Changes: _job and _keyed_job.
+-- Locks: those of the call that is passed on to the stand-in.
+--
+-- The stand-in is a row of _job with the job''s negated ID, its claim, no payload and no attempts left. The worker''s
+-- refused calls are passed on to it: a heartbeat extends it, and any outcome acks it. If it lapses, a claim finds it
+-- exhausted, and _bury drops it. It has no history, and `jobs` does not list it.
+
+-- Gives the turns of the running serial jobs among `job_ids` to stand-ins. The caller has locked the jobs FOR UPDATE,
+-- and removes them next.
+CREATE OR REPLACE FUNCTION @alkstore@._add_stand_ins(job_ids bigint[]) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS \x24\x24
+DECLARE
+  moment timestamptz := @alkstore@._now();
+  running bigint[] := ARRAY(
+    SELECT j.id FROM @alkstore@._job j
+    WHERE j.id = ANY (job_ids) AND (j.id > 0 AND j.serial_key IS NOT NULL AND j.claim_expires_at >= moment) IS TRUE);
+BEGIN
+  INSERT INTO @alkstore@._job (
+    id, queue, payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at,
+    worker_id, claimed_at, claim_expires_at, ready, due_at, serial_key)
+  SELECT
+    -j.id, j.queue, ''null'', 0, j.attempts, j.attempts, j.visibility_timeout_s, 0, j.created_at, j.run_at,
+    j.worker_id, j.claimed_at, j.claim_expires_at, false, j.due_at, j.serial_key
+  FROM @alkstore@._job j WHERE j.id = ANY (running);
+  UPDATE @alkstore@._keyed_job k SET job_id = -k.job_id WHERE k.job_id = ANY (running);
+END \x24\x24;
+
+-- Refuses the outcome of an invalid claim: ends the claim''s stand-in, if it has one, and returns false.
+CREATE OR REPLACE FUNCTION @alkstore@._refuse(queue text, job_id bigint, attempt bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS \x24\x24
+BEGIN
+  queue := @alkstore@._pin_shard(queue);
+  IF job_id > 0 AND attempt IS NOT NULL THEN
+    PERFORM @alkstore@._end_keyed(queue, -job_id, attempt, NULL);
+  END IF;
+  RETURN false;
+END \x24\x24;
+
+-- The same for calls that never wait, and for their heartbeats. Returns `rejected`, or `locked` to have it sent again.
+CREATE OR REPLACE FUNCTION @alkstore@._reject(queue text, job_id bigint, attempt bigint, outcome text, moment timestamptz)
+RETURNS text
+LANGUAGE plpgsql VOLATILE
+AS \x24\x24
+BEGIN
+  IF job_id > 0 THEN
+    outcome := CASE WHEN outcome = ''heartbeat'' THEN outcome ELSE ''ack'' END;
+    IF @alkstore@._settle_one(queue, -job_id, attempt, outcome, NULL, NULL, moment) = ''locked'' THEN
+      RETURN ''locked'';
+    END IF;
+  END IF;
+  RETURN ''rejected'';
+END \x24\x24;
+
 -- cancel deletes a pending or processing job. A worker that has claimed the job loses its claim.
 --
 -- Changes: _job and _status. For a job with keys, also _keyed_job and the next job of its serial_key. With history, also _attempt.
@@ -6191,6 +6487,10 @@ BEGIN
     AND j.tracked IS NULL;
   IF FOUND THEN
     RETURN true;
+  END IF;
+  PERFORM FROM @alkstore@._job j WHERE j.id = _cancel.job_id AND j.queue = _cancel.queue FOR UPDATE;
+  IF FOUND THEN
+    PERFORM @alkstore@._add_stand_ins(ARRAY[job_id]);
   END IF;
   RETURN @alkstore@._end_keyed(_cancel.queue, _cancel.job_id, NULL, NULL);
 END \x24\x24;
@@ -6274,6 +6574,9 @@ BEGIN
       PERFORM @alkstore@._wake_freed(jobs.queue);
     END IF;
   END LOOP;
+  IF keyed IS NOT NULL THEN
+    PERFORM @alkstore@._add_stand_ins(ids);
+  END IF;
   DELETE FROM @alkstore@._job j WHERE j.id = ANY (ids);
   PERFORM @alkstore@._end_tracked(ids, ''cancelled'');
   IF keyed IS NOT NULL THEN
@@ -6827,6 +7130,9 @@ BEGIN
   IF NOT FOUND OR job.expires_at < moment OR job.is_set_aside THEN
     RETURN false;
   END IF;
+  IF (SELECT @alkstore@._task_name(j.payload) FROM @alkstore@._job j WHERE j.id = twin) <> @alkstore@._task_name(checked) THEN
+    RAISE EXCEPTION ''invalid_option: another task has this key: include the task''''s name in the key'' USING ERRCODE = ''AK003'';
+  END IF;
   queue := @alkstore@._wake(queue);
   latest := job.created_at + make_interval(secs => max_delay_s);
   is_overdue := latest < moment;
@@ -7129,6 +7435,7 @@ BEGIN
   IF keyed IS NOT NULL THEN
     keyed := @alkstore@._lock_keyed(keyed);
     ids := ARRAY(SELECT i.id FROM unnest(ids) i (id) WHERE i.id NOT IN (SELECT unnest(keyed)));
+    PERFORM @alkstore@._add_stand_ins(ids);
   END IF;
   expired := @alkstore@._bury(ids, ''expired'', moment);
   ids := ARRAY(
@@ -7351,7 +7658,7 @@ Example:
 -- claim_job leases one job by its ID. It is separate from _claim (claim.sql), whose fast path would otherwise pay for a
 -- branch.
 --
--- Changes: the same tables as claim, but no job is promoted or dead-lettered.
+-- Changes: the same tables as claim, but no other job is promoted or dead-lettered.
 -- Locks: on a limited queue, its advisory lock (admit.sql). Then the job''s row in _job, unless it is locked, and those
 --   of choose.sql.
 
@@ -7796,6 +8103,10 @@ BEGIN
     UPDATE @alkstore@._schedule s SET next_run_at = boundary WHERE s.name = _save_schedule.name AND s.next_run_at <> boundary;
     RETURN NULL;
   END IF;
+  -- A new timing drops an interval''s due runs, so they are enqueued first. A new calendar makes them up itself.
+  PERFORM @alkstore@.fire_schedules(s.name) FROM @alkstore@._schedule s
+  WHERE s.name = _save_schedule.name AND s.next_run_at <= @alkstore@._now() AND s.interval_s > 0 AND seconds > 0
+    AND NOT (s.spec = _save_schedule.spec AND @alkstore@._in_step(s.next_run_at, start_at, seconds));
   SELECT * INTO previous FROM @alkstore@._schedule s WHERE s.name = _save_schedule.name;
   -- A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts again from now.
   moment := @alkstore@._now();
@@ -8816,6 +9127,9 @@ BEGIN
   IF cardinality(payloads) = 0 THEN
     RETURN stream;
   END IF;
+  IF @alkstore@._is_new_session() THEN
+    PERFORM @alkstore@._skip_lost_numbers();
+  END IF;
   batch_id := nextval(''@alkstore@._event_batch_id_seq''::regclass);
   -- Batch ID 1 may mean that the sequences have been reset, so it forces the checks.
   IF batch_id = 1 OR current_setting(''alkstore._prepared_at'', true) IS DISTINCT FROM moment::text THEN
@@ -8975,16 +9289,30 @@ BEGIN
     WHERE mark.distance < 2000000000);
 END \x24\x24;
 
+-- Returns the next n settled offsets, from a new snapshot.
+CREATE OR REPLACE FUNCTION @alkstore@._next_offsets(stream text, after bigint, n bigint) RETURNS bigint[]
+LANGUAGE plpgsql VOLATILE
+AS \x24\x24
+DECLARE
+  settled bigint := @alkstore@._settled_offset(stream, after);  -- must be a separate statement from the query below
+BEGIN
+  RETURN ARRAY(
+    SELECT p.event_offset FROM @alkstore@._place p
+    WHERE p.stream = _next_offsets.stream AND p.event_offset > after AND p.event_offset <= settled ORDER BY p.event_offset LIMIT n);
+END \x24\x24;
+
+-- The function is STABLE, so it reads the events in the snapshot of the caller''s statement, which then also sees the rows that were
+-- committed with them. It stops before the first settled event that this snapshot lacks.
 CREATE OR REPLACE FUNCTION @alkstore@.read_stream(stream text, consumer text DEFAULT NULL, n bigint DEFAULT 100, after bigint DEFAULT NULL)
 RETURNS SETOF @alkstore@.stream_event
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+LANGUAGE plpgsql STABLE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- A cached plan outlives the statistics that it was based on, so force the ordered index scan regardless of the estimates.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS \x24\x24
 <<read_stream>>
 DECLARE
   stream text COLLATE "C" := stream;
-  settled bigint;
+  offsets bigint[];
 BEGIN
   IF (consumer IS NULL) = (after IS NULL) THEN
     RAISE EXCEPTION ''invalid_option: consumer or after is required, but not both''
@@ -8994,17 +9322,17 @@ BEGIN
     SELECT c.event_offset INTO after FROM @alkstore@._consumer c
     WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer COLLATE "C";
   END IF;
-  settled := @alkstore@._settled_offset(stream, after);
+  offsets := @alkstore@._next_offsets(stream, after, greatest(coalesce(n, 100), 0));
   RETURN QUERY
-  SELECT p.stream, p.event_offset, e.payload, e.published_at, lag(p.event_offset, 1, read_stream.after) OVER (ORDER BY p.event_offset)
-  FROM @alkstore@._place p
+  SELECT p.stream, p.event_offset, e.payload, e.published_at, coalesce(offsets[p.number - 1], read_stream.after)
+  FROM (
+    SELECT s.*, row_number() OVER (ORDER BY s.event_offset) AS number FROM @alkstore@._place s
+    WHERE s.stream = read_stream.stream AND s.event_offset BETWEEN offsets[1] AND offsets[cardinality(offsets)]) p
   -- The LIMIT forces one index lookup per event, and keeps the planner from joining the whole tables.
   CROSS JOIN LATERAL (
     SELECT e.payload, e.published_at FROM @alkstore@._event e
     WHERE e.batch_id = p.batch_id AND e.position = p.position LIMIT 1) e
-  WHERE p.stream = read_stream.stream AND p.event_offset > read_stream.after AND p.event_offset <= settled
-  ORDER BY p.event_offset
-  LIMIT greatest(coalesce(n, 100), 0);
+  WHERE p.event_offset = offsets[p.number];  -- after a missing offset, no later one matches
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.read_stream(text, text, bigint, bigint) IS
 ''Returns the next events of `stream` in order, as `stream_event` rows. Reading does not advance a consumer; call
@@ -9953,7 +10281,7 @@ BEGIN
       staged_ids := staged_ids || this_id;
       staged_attempts := staged_attempts || this_attempt;
     ELSE
-      settled := ROW(this_id, this_attempt, ''rejected''::text);
+      settled := ROW(this_id, this_attempt, @alkstore@._reject(queue, this_id, this_attempt, ''ack'', moment));
       RETURN NEXT settled;
     END IF;
   END LOOP;
@@ -11713,7 +12041,8 @@ SELECT
     ELSE ''lapsed''
   END AS condition,
   j.unique_key, j.serial_key, j.ready
-FROM @alkstore@._job j, (SELECT @alkstore@._now() AS now) clock;
+FROM @alkstore@._job j, (SELECT @alkstore@._now() AS now) clock
+WHERE (j.id > 0) IS TRUE;  -- hides stand-ins (queue/stand_ins.sql); IS TRUE rules out the primary key
 
 CREATE OR REPLACE VIEW @alkstore@.jobs AS
 SELECT
@@ -14037,7 +14366,7 @@ DECLARE
   deadline timestamptz := moment - interval ''1 second'';
   prefix text := queue || ''/tenant='';
   bound text := queue || ''/tenant>'';
-  ids bigint[] := ARRAY[job_id];
+  ids bigint[] := ARRAY[job_id, -greatest(job_id, 0)];  -- with its stand-in
   names text[];
 BEGIN
   queue := @alkstore@._check_name(''queue'', queue);
@@ -14177,13 +14506,17 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- These planner settings must match those of claim. claim/claim.sql explains them.
 SET plan_cache_mode = force_generic_plan SET enable_seqscan = off SET enable_bitmapscan = off SET jit = off
 AS \x24\x24
+DECLARE
+  queue text COLLATE "C" := @alkstore@._outbox_queue(outbox COLLATE "C");
+  jobs refcursor := @alkstore@._open_claim(queue, worker_id COLLATE "C", n);
+  job @alkstore@.claimed_job;
 BEGIN
-  RETURN QUERY
-  SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at, c.run_at,
-    c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(@alkstore@._outbox_queue(outbox COLLATE "C"), worker_id COLLATE "C", n, NULL, true, NULL, NULL) c
-  ORDER BY c.priority DESC, c.run_at, c.job_id;
+  LOOP
+    FETCH jobs INTO job;
+    EXIT WHEN NOT FOUND;
+    RETURN NEXT job;
+  END LOOP;
+  CLOSE jobs;
 END \x24\x24;
 COMMENT ON FUNCTION @alkstore@.outbox_claim(text, text, bigint) IS
 ''Claims up to `n` messages (default: 1) of `outbox` for the worker `worker_id`, and returns them as `claim` does. Pass
@@ -14736,6 +15069,14 @@ BEGIN
   END LOOP;
 END \x24\x24;
 
+-- Batches gain the column always, without a rewrite. Existing parents still run.
+DO \x24\x24
+BEGIN
+  IF nullif(current_setting(''alkstore.upgrade_from''), '''')::int[] < ''{0,32,0}'' THEN
+    ALTER TABLE IF EXISTS @alkstore@._batch ADD COLUMN IF NOT EXISTS always boolean NOT NULL DEFAULT true;
+  END IF;
+END \x24\x24;
+
 -- The grant_* functions give a role the privileges of an application, producer, worker, scheduler, viewer or operator, as in
 -- core/rights.sql, and revoke_all takes them away. No role gets privileges on tables, except on Citus. These functions are not
 -- SECURITY DEFINER, so they can grant only what the caller could grant by hand.
@@ -15152,6 +15493,7 @@ BEGIN
   END LOOP;
 
   -- A sequence that a repair has recreated starts at 1.
+  PERFORM @alkstore@._skip_lost_numbers();
   IF current_setting(''alkstore.new_sequences'')::boolean THEN
     PERFORM @alkstore@._advance_job_ids();
     PERFORM @alkstore@._advance_stream_sequences();

@@ -62,6 +62,7 @@ WITH lost(name, holds) AS (
     ('__alkstore_schedule_state', 'schedule status', 13, NULL),
     ('__alkstore_notice', 'notices', 13, NULL),
     ('__alkstore_batch', 'batch counts', 14, NULL),
+    ('__alkstore_strict_batch', 'batch options', 32, NULL),
     ('__alkstore_ended_batch', 'batch history', 14, NULL),
     ('__alkstore_status', 'progress and results', 14, NULL)),
   ours AS MATERIALIZED (SELECT type, name, sql FROM sqlite_schema WHERE name GLOB '__alkstore_*' OR name GLOB 'alkstore_*'),
@@ -135,6 +136,8 @@ DROP VIEW IF EXISTS main.__alkstore_add_child;
 DROP VIEW IF EXISTS main.__alkstore_add_keys;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_add_receipt;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_add_stand_in;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_add_task_period;
 --> statement-breakpoint
@@ -275,6 +278,10 @@ DROP VIEW IF EXISTS main.__alkstore_erase_setting;
 DROP VIEW IF EXISTS main.__alkstore_erase_settings;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_erase_window;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_fail_parent;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_failed_batch;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_find_turns;
 --> statement-breakpoint
@@ -435,6 +442,8 @@ DROP VIEW IF EXISTS main.__alkstore_sweep_step;
 DROP VIEW IF EXISTS main.__alkstore_take;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_take_over;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_tell_stand_in;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_trim_stream;
 --> statement-breakpoint
@@ -663,6 +672,8 @@ DROP VIEW IF EXISTS main.alkstore_unschedule;
 DROP VIEW IF EXISTS main.alkstore_unsubscribe;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.alkstore_workers;
+--> statement-breakpoint
+DROP TRIGGER IF EXISTS main.__alkstore_batch_gone;
 --> statement-breakpoint
 DROP TRIGGER IF EXISTS main.__alkstore_key_dead;
 --> statement-breakpoint
@@ -1049,12 +1060,34 @@ CREATE TABLE IF NOT EXISTS __alkstore_child (
 --> statement-breakpoint
 CREATE INDEX IF NOT EXISTS __alkstore_child_parent ON __alkstore_child (parent_id, outcome);
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE TABLE IF NOT EXISTS __alkstore_strict_batch (id INTEGER PRIMARY KEY);
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_failed_batch(id) AS
+SELECT id FROM __alkstore_strict_batch s
+WHERE (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = s.id AND outcome IN ('cancelled', 'dead'));
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_fail_parent(id, now) AS SELECT NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_fail_parent_call INSTEAD OF INSERT ON __alkstore_fail_parent
+WHEN EXISTS (SELECT 1 FROM __alkstore_failed_batch WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_bury(id, last_error, died_at)
+  SELECT NEW.id, 'job ' || id || ' is ' || outcome || coalesce((
+    SELECT ': ' || substr(last_error, 1, min(instr(last_error || char(10), char(10)) - 1, 1000))
+    FROM __alkstore_dead_job d, __alkstore_batch b
+    WHERE d.id = c.id AND b.id = NEW.id
+      AND substr(d.queue, instr(d.queue || '/tenant=', '/tenant=')) = substr(b.queue, instr(b.queue || '/tenant=', '/tenant='))), ''), NEW.now
+  FROM (SELECT * FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id ORDER BY outcome, id DESC LIMIT 1) c;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id, always) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_children_call INSTEAD OF INSERT ON alkstore_add_children
 BEGIN
   INSERT INTO __alkstore_check_public_name
   VALUES ('queue', NEW.queue), ('child_queue', iif(NEW.child_id IS NULL, coalesce(NEW.child_queue, 'none'), NEW.child_queue));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: always must be 0 or 1') WHERE NEW.always NOT IN (0, 1);
   SELECT RAISE(ABORT, 'AK003 invalid_option: a child ID is NULL') WHERE NEW.child_id IS NULL AND NEW.child_queue IS NOT NULL;
   SELECT RAISE(ABORT, 'AK003 invalid_option: the batch has been cancelled')
   FROM __alkstore_batch WHERE id = NEW.job_id AND +queue = NEW.queue AND cancelled_at IS NOT NULL;
@@ -1080,6 +1113,7 @@ BEGIN
   FROM (SELECT 1) LEFT JOIN __alkstore_job_2 p ON p.id = NEW.job_id;
 
   INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
+  DELETE FROM __alkstore_strict_batch WHERE id = NEW.job_id AND NEW.always;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_add_child(id, queue, parent_id, parent_queue) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -1097,6 +1131,7 @@ BEGIN
   INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
   SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
   FROM __alkstore_job_2 WHERE id = NEW.parent_id;
+  INSERT INTO __alkstore_strict_batch VALUES (NEW.parent_id);
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
 END;
 --> statement-breakpoint
@@ -1115,7 +1150,9 @@ CREATE VIEW IF NOT EXISTS __alkstore_end_child(id, outcome) AS SELECT NULL, NULL
 CREATE TRIGGER IF NOT EXISTS __alkstore_end_child_call INSTEAD OF INSERT ON __alkstore_end_child
 WHEN EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id AND +outcome IS NULL)
 BEGIN
+  UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id AND NEW.outcome IS NOT NULL;
   UPDATE __alkstore_job_2 SET ready = iif(due_at = 0, 1, due_at <= (SELECT now FROM __alkstore_clock))
+    AND NOT EXISTS (SELECT 1 FROM __alkstore_failed_batch WHERE id = __alkstore_job_2.id)
   WHERE id = (
     SELECT c.parent_id FROM __alkstore_child c
     WHERE c.id = NEW.id AND NOT EXISTS (
@@ -1123,7 +1160,6 @@ BEGIN
       WHERE o.parent_id = c.parent_id AND o.outcome IS NULL AND o.id <> c.id))
     AND ready = 2 AND (SELECT b.cancelled_at FROM __alkstore_batch b WHERE b.id = __alkstore_job_2.id) IS NULL;
   DELETE FROM __alkstore_child WHERE id = NEW.id AND NEW.outcome IS NULL;
-  UPDATE __alkstore_child SET outcome = NEW.outcome WHERE id = NEW.id;
 END;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_key_related AFTER DELETE ON __alkstore_key
@@ -1161,6 +1197,11 @@ CREATE TABLE IF NOT EXISTS __alkstore_batch (
 CREATE INDEX IF NOT EXISTS __alkstore_batch_queue ON __alkstore_batch (queue);
 --> statement-breakpoint
 CREATE INDEX IF NOT EXISTS __alkstore_batch_nested ON __alkstore_batch (parent_id) WHERE parent_id IS NOT NULL;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_batch_gone AFTER DELETE ON __alkstore_batch
+BEGIN
+  DELETE FROM __alkstore_strict_batch WHERE id = OLD.id;
+END;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_ended_batch (
   id         INTEGER PRIMARY KEY,
@@ -1376,7 +1417,7 @@ FROM __alkstore_notice n LEFT JOIN __alkstore_job_2 j ON j.id = n.id LEFT JOIN _
 CREATE VIEW IF NOT EXISTS __alkstore_bury(id, last_error, died_at, error) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_bury_call INSTEAD OF INSERT ON __alkstore_bury
-WHEN NEW.id IS NOT NULL
+WHEN NEW.id > 0
 BEGIN
   INSERT INTO __alkstore_record_attempt(id, outcome, error) VALUES (NEW.id, 'dead', NEW.last_error);
   INSERT INTO __alkstore_dead_job (
@@ -1555,6 +1596,12 @@ BEGIN
   VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+  FROM __alkstore_job_2 j
+  WHERE NEW.unique_key IS NOT NULL AND j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+    AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
+    AND json_extract(coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)), '$.task')
+      <> json_extract(NEW.payload, '$.task');
   SELECT RAISE(IGNORE) WHERE NEW.unique_key IS NOT NULL AND EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = (
@@ -1640,6 +1687,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_move(id, ready, now) AS SELECT NULL, NULL, 
 CREATE TRIGGER IF NOT EXISTS __alkstore_move_call INSTEAD OF INSERT ON __alkstore_move
 BEGIN
   INSERT INTO __alkstore_bury(id, last_error, died_at) VALUES (iif(NEW.ready IS NULL, NEW.id, NULL), 'max attempts exceeded', NEW.now);
+  INSERT INTO __alkstore_fail_parent VALUES (NEW.id, NEW.now);
   UPDATE __alkstore_job_2 SET ready = iif(claim_expires_at IS NULL OR (SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.ready, 2)
   WHERE id = NEW.id;
 END;
@@ -2140,8 +2188,10 @@ CREATE VIEW IF NOT EXISTS __alkstore_before_ack(queue, job_id, attempt) AS SELEC
 CREATE TRIGGER IF NOT EXISTS __alkstore_before_ack_call INSTEAD OF INSERT ON __alkstore_before_ack
 WHEN typeof(NEW.queue) <> 'text' OR length(CAST(NEW.queue AS BLOB)) NOT BETWEEN 1 AND 255 OR instr(CAST(NEW.queue AS BLOB), x'00') > 0
   OR instr(NEW.queue, '/tenant=') OR (SELECT history_s FROM __alkstore_queue_setting WHERE queue = NEW.queue) IS NOT NULL
+  OR (SELECT 1 FROM __alkstore_job_2 WHERE id = -NEW.job_id)  -- a stand-in (stand_ins.sql)
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   INSERT INTO __alkstore_record_attempt(id, outcome)
   VALUES ((SELECT id FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt), 'done');
 END;
@@ -2153,6 +2203,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_retry_call INSTEAD OF INSERT ON alkstore
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
 
@@ -2200,6 +2251,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_release_call INSTEAD OF INSERT ON alksto
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_option VALUES ('delay_s', NEW.delay_s, 0, 2147483647);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
@@ -2231,6 +2283,7 @@ CREATE VIEW IF NOT EXISTS alkstore_fail(queue, job_id, attempt, error) AS SELECT
 CREATE TRIGGER IF NOT EXISTS __alkstore_fail_call INSTEAD OF INSERT ON alkstore_fail
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO __alkstore_bury(id, last_error, died_at)
@@ -2246,6 +2299,8 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_heartbeat_call INSTEAD OF INSERT ON alks
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_option VALUES ('extend_s', NEW.extend_s, 1, 2147483647);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt, outcome, extend_s)
+  VALUES (NEW.queue, NEW.job_id, NEW.attempt, 'heartbeat', NEW.extend_s);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   UPDATE __alkstore_job_2 SET
@@ -2274,6 +2329,8 @@ WHEN NOT (coalesce(NEW.outcome, 'ack') = 'ack' AND NEW.error IS NULL AND NEW.del
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   INSERT INTO __alkstore_check_outcome(outcome, error, delay_s) VALUES (coalesce(NEW.outcome, 'ack'), NEW.error, NEW.delay_s);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt, outcome)
+  VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
@@ -2333,6 +2390,43 @@ BEGIN
   INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;
 --> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_add_stand_in(id) AS SELECT NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_add_stand_in_call INSTEAD OF INSERT ON __alkstore_add_stand_in
+WHEN (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id) IS NOT NULL
+  AND (SELECT id FROM __alkstore_held WHERE id = NEW.id) > 0
+BEGIN
+  INSERT INTO __alkstore_job_2 (
+    id, queue, payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at,
+    worker_id, claimed_at, claim_expires_at, ready, due_at)
+  SELECT
+    -id, queue, 'null', 0, attempts, attempts, visibility_timeout_s, 0, created_at, run_at,
+    worker_id, claimed_at, claim_expires_at, 0, due_at
+  FROM __alkstore_job_2 WHERE id = NEW.id;
+  INSERT INTO __alkstore_key(id, queue, serial_key) SELECT -id, queue, serial_key FROM __alkstore_key WHERE id = NEW.id;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_tell_stand_in(queue, job_id, attempt, outcome, extend_s) AS
+SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_tell_stand_in_call INSTEAD OF INSERT ON __alkstore_tell_stand_in
+WHEN (SELECT id FROM __alkstore_held WHERE id = -NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt) < 0
+BEGIN
+  UPDATE __alkstore_job_2 SET (claim_expires_at, due_at) = (
+    SELECT now + coalesce(NEW.extend_s, visibility_timeout_s), now + coalesce(NEW.extend_s, visibility_timeout_s) + 1
+    FROM __alkstore_clock)
+  WHERE id = -NEW.job_id;
+  DELETE FROM __alkstore_key WHERE id = -NEW.job_id AND NEW.outcome IS NOT 'heartbeat';
+  DELETE FROM __alkstore_job_2 WHERE id = -NEW.job_id AND NEW.outcome IS NOT 'heartbeat';
+END;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_bury_stand_in INSTEAD OF INSERT ON __alkstore_bury
+WHEN NEW.id < 0
+BEGIN
+  DELETE FROM __alkstore_key WHERE id = NEW.id;
+  DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
+END;
+--> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_call INSTEAD OF INSERT ON alkstore_cancel
@@ -2349,6 +2443,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_cancel(id) AS SELECT NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
 BEGIN
   INSERT INTO __alkstore_before_cancel VALUES (NEW.id);
+  INSERT INTO __alkstore_add_stand_in VALUES (NEW.id);
   DELETE FROM __alkstore_key WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   DELETE FROM __alkstore_payload WHERE id = NEW.id;
@@ -2562,7 +2657,7 @@ BEGIN
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id AND outcome IS NULL);
   UPDATE __alkstore_job_2 SET
     run_at = NEW.run_at,
-    ready = iif(ready = 2, 2, NEW.run_at <= NEW.now),
+    ready = iif(ready = 2, 2, NEW.run_at <= NEW.now AND NOT EXISTS (SELECT 1 FROM __alkstore_failed_batch WHERE id = NEW.id)),
     due_at = iif(NEW.run_at > NEW.now, NEW.run_at, 0)
   WHERE id = NEW.id;
 END;
@@ -2625,6 +2720,12 @@ BEGIN
         WHERE o.queue = NEW.queue AND o.id < j.id
           AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
         LIMIT 1 OFFSET 1) IS NULL));
+  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+  FROM __alkstore_job_2 j
+  WHERE NEW.unique_key IS NOT NULL AND j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
+    AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
+    AND json_extract(coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)), '$.task')
+      <> json_extract(NEW.payload, '$.task');
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
     WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
@@ -2708,6 +2809,7 @@ BEGIN
   UPDATE __alkstore_key SET queue = NEW.queue, unique_key = NULL WHERE id = NEW.job_id;
   INSERT INTO __alkstore_rejoin_batch(id) VALUES (NEW.job_id);
   UPDATE __alkstore_batch SET cancelled_at = NULL WHERE id = NEW.job_id;
+  UPDATE __alkstore_job_2 SET ready = 0 WHERE id = (SELECT id FROM __alkstore_failed_batch WHERE id = NEW.job_id);
   UPDATE __alkstore_job_2 SET ready = 2
   WHERE id = NEW.job_id
     AND (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.job_id AND outcome IS NULL);
@@ -2855,6 +2957,13 @@ BEGIN
   WHERE queue = NEW.queue AND prune_at < NEW.now
   LIMIT NEW.pruned;
 
+  INSERT INTO __alkstore_add_stand_in
+  SELECT id FROM (
+    SELECT id, ready FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    WHERE queue = NEW.queue AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
+    LIMIT NEW.expired)
+  WHERE ready = 0;  -- delayed or claimed
+
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
   FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
@@ -2883,6 +2992,7 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_job_2 SELECT j.* FROM (
     SELECT NEW.job_id AS id UNION ALL
+    SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in
     SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
   CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
   WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
@@ -2950,6 +3060,10 @@ BEGIN
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s);
 
+  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+  FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
+  WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
+    AND prune_at >= (SELECT now FROM __alkstore_clock) AND task <> json_extract(NEW.payload, '$.task');
   DELETE FROM __alkstore_enqueued_once WHERE id = 1;
   INSERT INTO __alkstore_enqueued_once(id, job_id, added)
   SELECT 1, job_id, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
@@ -3070,6 +3184,8 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_claim_job_call INSTEAD OF INSERT ON __al
 BEGIN
   INSERT INTO __alkstore_inherit_limit VALUES (NEW.queue, 1);
   SELECT RAISE(IGNORE) FROM __alkstore_allowance WHERE queue = NEW.queue AND jobs < 1;
+  INSERT INTO __alkstore_fail_parent VALUES (NEW.id, NEW.now);
+  SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.id);
   INSERT INTO __alkstore_take(id, worker_id, now) VALUES (NEW.id, NEW.worker_id, NEW.now);
   INSERT INTO __alkstore_record_admitted VALUES (NEW.queue, NEW.now);
 END;
@@ -3678,6 +3794,11 @@ BEGIN
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
   DELETE FROM __alkstore_schedule_state WHERE name = NEW.name AND NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  -- A new timing drops an interval's due runs, so they are enqueued first. A new calendar makes them up itself.
+  INSERT INTO alkstore_fire_schedules(name)
+  SELECT name FROM __alkstore_schedule_2
+  WHERE name = NEW.name AND next_run_at <= NEW.now AND interval_s > 0 AND NEW.interval_s > 0
+    AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0);
   INSERT INTO __alkstore_schedule_state(name, advanced_at)
   SELECT name, NEW.now FROM __alkstore_schedule_2
   WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)
@@ -4757,6 +4878,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_ack_with_results_call INSTEAD OF INSERT 
 BEGIN
   INSERT INTO alkstore_set_result(queue, job_id, attempt, result, error)
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.result, NEW.error);
+  INSERT INTO __alkstore_tell_stand_in(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt);
   INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES (NEW.queue, NEW.job_id, NEW.attempt);
@@ -4963,6 +5085,7 @@ SELECT
   (SELECT k.unique_key FROM __alkstore_key k WHERE k.id = j.id) AS unique_key,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key
 FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
+WHERE +j.id > 0  -- hides stand-ins (queue/stand_ins.sql)
 UNION ALL
 SELECT
   job_id, queue, +state, +payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s,
@@ -5202,7 +5325,7 @@ FROM (
   WHERE i.queue >= s.low AND i.queue < s.high
     AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = i.id) IS NULL) s
 -- For an equality, SQLite might read the whole table to build a Bloom filter.
-CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready;
+CROSS JOIN __alkstore_job_2 j NOT INDEXED ON j.id BETWEEN s.id AND s.id AND +j.ready = s.ready AND +j.id > 0;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_dead_job_details AS
 SELECT
@@ -5473,8 +5596,8 @@ FROM json_each(
   "__alkstore_message", "__alkstore_notice", "__alkstore_paused_queue", "__alkstore_payload", "__alkstore_planned_run",
   "__alkstore_queue_limit", "__alkstore_queue_setting", "__alkstore_receipt", "__alkstore_schedule_2",
   "__alkstore_schedule_detail", "__alkstore_schedule_state", "__alkstore_setting", "__alkstore_status",
-  "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity", "__alkstore_trimmed", "__alkstore_turn",
-  "__alkstore_worker", "alkstore_enqueue"],
+  "__alkstore_strict_batch", "__alkstore_sweep_mark", "__alkstore_swept", "__alkstore_task_activity",
+  "__alkstore_trimmed", "__alkstore_turn", "__alkstore_worker", "alkstore_enqueue"],
 "index": ["__alkstore_attempt_done", "__alkstore_attempt_job", "__alkstore_attempt_prune",
   "__alkstore_backlog_sample_age", "__alkstore_batch_nested", "__alkstore_batch_queue", "__alkstore_child_parent",
   "__alkstore_dead_job_died", "__alkstore_dead_job_prune", "__alkstore_dead_job_queue_died",
@@ -5485,8 +5608,8 @@ FROM json_each(
   "__alkstore_schedule_2_due", "__alkstore_status_parent", "__alkstore_status_prune", "__alkstore_task_activity_age",
   "__alkstore_task_activity_key"],
 "view": ["__alkstore_acquire_lock", "__alkstore_active_tenants_of", "__alkstore_add_activity", "__alkstore_add_child",
-  "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_add_task_period", "__alkstore_admit",
-  "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of",
+  "__alkstore_add_keys", "__alkstore_add_receipt", "__alkstore_add_stand_in", "__alkstore_add_task_period",
+  "__alkstore_admit", "__alkstore_admit_shared", "__alkstore_allowance", "__alkstore_awaited", "__alkstore_backlog_of",
   "__alkstore_batch_counts", "__alkstore_batch_move", "__alkstore_batch_state", "__alkstore_before_ack",
   "__alkstore_before_cancel", "__alkstore_bury", "__alkstore_cancel", "__alkstore_cancel_batch",
   "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer",
@@ -5503,26 +5626,27 @@ FROM json_each(
   "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans", "__alkstore_doctor_schedules", "__alkstore_end_batch",
   "__alkstore_end_child", "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after",
   "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings",
-  "__alkstore_erase_window", "__alkstore_find_turns", "__alkstore_fire", "__alkstore_fire_latest",
-  "__alkstore_fire_schedule", "__alkstore_forget_attempt", "__alkstore_forget_batch", "__alkstore_forget_child",
-  "__alkstore_forget_event", "__alkstore_forget_status", "__alkstore_free_task_name", "__alkstore_held",
-  "__alkstore_held_queues", "__alkstore_history_records", "__alkstore_inherit_limit", "__alkstore_jobs_by_claim",
-  "__alkstore_jobs_by_death", "__alkstore_jobs_by_due", "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry",
-  "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry", "__alkstore_jobs_by_serial_key",
-  "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms", "__alkstore_merge_task_period",
-  "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn",
-  "__alkstore_next_due_of", "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once",
-  "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
-  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
-  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
-  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
-  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
-  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
-  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
-  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
-  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
-  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload",
-  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_erase_window", "__alkstore_fail_parent", "__alkstore_failed_batch", "__alkstore_find_turns",
+  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+  "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
+  "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
+  "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
+  "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
+  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms",
+  "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move",
+  "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
+  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
+  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
+  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
+  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
+  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
+  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
+  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
+  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
+  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
+  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
+  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_tell_stand_in",
   "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
   "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
   "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
@@ -5552,20 +5676,20 @@ FROM json_each(
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
   "__alkstore_acquire_lock_call", "__alkstore_acquire_lock_check", "__alkstore_add_activity_call",
   "__alkstore_add_child_call", "__alkstore_add_children_call", "__alkstore_add_keys_call",
-  "__alkstore_add_receipt_call", "__alkstore_add_task_period_call", "__alkstore_admit_call",
-  "__alkstore_admit_shared_call", "__alkstore_batch_move_cancel", "__alkstore_batch_move_enter",
-  "__alkstore_batch_move_leave", "__alkstore_batch_move_trim", "__alkstore_before_ack_call",
-  "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_cancel_batch_call",
-  "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job", "__alkstore_charge_limit_call",
-  "__alkstore_check_calendar_call", "__alkstore_check_consumer_call", "__alkstore_check_count_call",
-  "__alkstore_check_histogram_call", "__alkstore_check_in_call", "__alkstore_check_in_tasks_call",
-  "__alkstore_check_interval_call", "__alkstore_check_keys_call", "__alkstore_check_limit_call",
-  "__alkstore_check_name_call", "__alkstore_check_option_call", "__alkstore_check_options_call",
-  "__alkstore_check_out_call", "__alkstore_check_outcome_call", "__alkstore_check_payload_call",
-  "__alkstore_check_public_name_call", "__alkstore_check_request_call", "__alkstore_check_stream_name_call",
-  "__alkstore_check_target_call", "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused",
-  "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call", "__alkstore_claim_check",
-  "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
+  "__alkstore_add_receipt_call", "__alkstore_add_stand_in_call", "__alkstore_add_task_period_call",
+  "__alkstore_admit_call", "__alkstore_admit_shared_call", "__alkstore_batch_gone", "__alkstore_batch_move_cancel",
+  "__alkstore_batch_move_enter", "__alkstore_batch_move_leave", "__alkstore_batch_move_trim",
+  "__alkstore_before_ack_call", "__alkstore_before_cancel_call", "__alkstore_bury_call", "__alkstore_bury_stand_in",
+  "__alkstore_cancel_batch_call", "__alkstore_cancel_batch_check", "__alkstore_cancel_call", "__alkstore_cancel_job",
+  "__alkstore_charge_limit_call", "__alkstore_check_calendar_call", "__alkstore_check_consumer_call",
+  "__alkstore_check_count_call", "__alkstore_check_histogram_call", "__alkstore_check_in_call",
+  "__alkstore_check_in_tasks_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
+  "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
+  "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
+  "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
+  "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call",
+  "__alkstore_child_jobs_delete_refused", "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call",
+  "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
   "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_pass_call",
   "__alkstore_claim_share_call", "__alkstore_claim_shares_call", "__alkstore_claim_turns_call",
   "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
@@ -5579,14 +5703,14 @@ FROM json_each(
   "__alkstore_erase_after_call", "__alkstore_erase_batch_call", "__alkstore_erase_job_call",
   "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
-  "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call", "__alkstore_fire_latest_call",
-  "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call",
-  "__alkstore_forget_batch_call", "__alkstore_forget_child_call", "__alkstore_forget_event_call",
-  "__alkstore_forget_status_call", "__alkstore_free_task_name_call", "__alkstore_heartbeat_call",
-  "__alkstore_idempotency_keys_delete", "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused",
-  "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused",
-  "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new",
-  "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
+  "__alkstore_fail_parent_call", "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call",
+  "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
+  "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
+  "__alkstore_forget_event_call", "__alkstore_forget_status_call", "__alkstore_free_task_name_call",
+  "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete", "__alkstore_inherit_limit_call",
+  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
+  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
+  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
   "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
   "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
   "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
@@ -5621,9 +5745,9 @@ FROM json_each(
   "__alkstore_start_search_call", "__alkstore_store_limit_call", "__alkstore_store_payload_call",
   "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
   "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call",
-  "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call",
-  "__alkstore_trim_stream_check", "__alkstore_unschedule_call", "__alkstore_unsubscribe_call",
-  "__alkstore_walk_batch_call"]
+  "__alkstore_tell_stand_in_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
+  "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
+  "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name
@@ -6521,7 +6645,7 @@ LIMIT (SELECT -count(*) FROM sqlite_temp_schema WHERE name = 'alkstore_accept_da
 --> statement-breakpoint
 DELETE FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue' AND seq = 0;
 --> statement-breakpoint
-UPDATE main.__alkstore_job_2 SET ready = (due_at = 0)
+UPDATE main.__alkstore_job_2 SET ready = due_at = 0 AND id NOT IN (SELECT id FROM main.__alkstore_failed_batch)
 WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND ready = 2 AND id NOT IN (SELECT id FROM main.__alkstore_key WHERE serial_key IS NOT NULL)
   AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
