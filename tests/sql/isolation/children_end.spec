@@ -6,7 +6,8 @@ setup
 {
   DO $$ BEGIN
     PERFORM alkstore.enqueue('p', '1');
-    PERFORM alkstore.add_children('p', 1, 'c', ARRAY(SELECT alkstore.enqueue_batch('c', '[2, 3]', max_attempts => 1, expires_s => 500)));
+    PERFORM alkstore.add_children(
+      'p', 1, 'c', ARRAY(SELECT alkstore.enqueue_batch('c', '[2, 3]', max_attempts => 1, expires_s => 500)), always => true);
     PERFORM alkstore.claim('c', 'w', 2);
   END $$;
 }

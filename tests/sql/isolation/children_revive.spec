@@ -6,7 +6,7 @@ setup
 {
   DO $$ BEGIN
     PERFORM alkstore.enqueue('p', '1', unique_key => 'u', dead_letter_retention_s => 1);
-    PERFORM alkstore.add_children('p', 1, 'c', ARRAY[alkstore.enqueue('c', '2')]);
+    PERFORM alkstore.add_children('p', 1, 'c', ARRAY[alkstore.enqueue('c', '2')], always => true);
     PERFORM alkstore.fail('c', job_id, attempt) FROM alkstore.claim('c', 'w');
   END $$;
 }

@@ -5,7 +5,7 @@ setup { CALL reset(); }
 setup { DO $$ BEGIN
   PERFORM alkstore.enqueue('p', '1');
   PERFORM alkstore.enqueue_batch('c', '[2, 3]');
-  PERFORM alkstore.add_children('p', 1, 'c', ARRAY[2, 3]);
+  PERFORM alkstore.add_children('p', 1, 'c', ARRAY[2, 3], always => true);
   PERFORM alkstore.claim('c', 'w');
 END $$; }
 

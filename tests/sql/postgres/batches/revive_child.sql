@@ -27,7 +27,7 @@ SELECT pg_temp.verdict('[revive-child] a parent that has not started waits for a
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT alkstore.revive('c', 2);
@@ -45,7 +45,7 @@ SELECT pg_temp.verdict('[revive-child] a revived child can die again or be cance
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT alkstore.reschedule('p', 1, delay_s => 9);
@@ -62,7 +62,7 @@ SELECT pg_temp.verdict('[revive-child] a delayed parent keeps its run_at');
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT alkstore.reschedule('p', 1, delay_s => 9);
@@ -76,7 +76,7 @@ SELECT pg_temp.verdict('[revive-child] a delayed parent still waits after its ru
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -96,7 +96,7 @@ SELECT pg_temp.verdict('[revive-child] a running parent keeps its claim, and see
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -116,7 +116,7 @@ SELECT pg_temp.verdict('[revive-child] a started parent does not wait after a re
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -130,7 +130,7 @@ SELECT pg_temp.verdict('[revive-child] the end of a revived child does not short
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -152,7 +152,7 @@ SELECT pg_temp.verdict('[revive-child] a parent that is revived after its child 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -168,7 +168,7 @@ SELECT pg_temp.verdict('[revive-child] a parent that is revived before its child
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -186,19 +186,19 @@ SELECT pg_temp.verdict('[revive-child] a child that succeeds while its parent is
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
 SELECT alkstore.fail('p', 1, 1);
 SELECT alkstore.revive('p', 1);
 SELECT alkstore.enqueue_batch('c', '[3, 4]');
-SELECT alkstore.add_children('p', 1, 'c', '{3}');
+SELECT alkstore.add_children('p', 1, 'c', '{3}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT alkstore.cancel('c', 3);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
 SELECT alkstore.retry('p', 1, 2, delay_s => 0);
-SELECT pg_temp.expect_effect($$ alkstore.add_children('p', 1, 'c', '{4}') $$, 'false, untouched');
+SELECT pg_temp.expect_effect($$ alkstore.add_children('p', 1, 'c', '{4}', always => true) $$, 'false, untouched');
 SELECT pg_temp.expect(
   $$ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore.batches ORDER BY 1 $$,
   '1|started|2|0|0|1|1');
@@ -207,8 +207,8 @@ SELECT pg_temp.verdict('[revive-child] a revived parent accepts children until i
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_batch('p', '[1, 2]');
 SELECT alkstore.enqueue_batch('c', '[3, 4]');
-SELECT alkstore.add_children('p', 1, 'p', '{2}');
-SELECT alkstore.add_children('p', 2, 'c', '{3, 4}');
+SELECT alkstore.add_children('p', 1, 'p', '{2}', always => true);
+SELECT alkstore.add_children('p', 2, 'c', '{3, 4}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '3', '4');
 SELECT alkstore.ack('c', 3, 1);
 SELECT alkstore.fail('c', 4, 1);
@@ -255,7 +255,7 @@ SELECT pg_temp.verdict('[revive-child] a revived child waits for the running job
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
 SELECT alkstore.enqueue('c', '2');
-SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT alkstore.add_children('p', 1, 'c', '{2}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -320,7 +320,7 @@ SELECT pg_temp.verdict('[revive-child] a rescheduled parent accepts children and
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '0');
 SELECT alkstore.enqueue('c', '0');
-SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2], always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -332,7 +332,7 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.enqueue('c', '0');
 SELECT alkstore.ack('c', 2, 2);
-SELECT alkstore.add_children('p', 1, 'c', ARRAY[3]);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[3], always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT alkstore.cancel('c', 3);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -342,7 +342,7 @@ SELECT pg_temp.verdict('[revive-child] a released parent waits for a revived chi
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '0');
 SELECT alkstore.enqueue('c', '0');
-SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2], always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
@@ -357,7 +357,7 @@ SELECT pg_temp.verdict('[revive-child] a released parent waits for a child that 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '0');
 SELECT alkstore.enqueue('c', '0');
-SELECT alkstore.add_children('p', 1, 'c', ARRAY[2]);
+SELECT alkstore.add_children('p', 1, 'c', ARRAY[2], always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c', 'w', 9) $$, '2');
 SELECT alkstore.fail('c', 2, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');

@@ -202,7 +202,7 @@ SELECT alkstore.enqueue('q', '0');
 SELECT alkstore.enqueue('q/tenant=a', '0');
 SELECT alkstore.enqueue('q/tenant=a', '0');
 SELECT alkstore.enqueue('q/tenant=a', '0');
-SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2, 3, 4]);
+SELECT alkstore.add_children('q', 1, 'q/tenant=a', ARRAY[2, 3, 4], always => true);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q/tenant=a', 'w', 9) $$, '2', '3', '4');
 SELECT alkstore.ack('q/tenant=a', 2, 1);
 SELECT alkstore.fail('q/tenant=a', 3, 1);

@@ -104,7 +104,7 @@ SELECT pg_temp.verdict('[serial-key] a job stays first in its key through every 
 
 SELECT pg_temp.start('ack', 'fail', 'retry');
 SELECT pg_temp.enqueue(job, 'max_attempts => 1') FROM generate_series(1, 3) job;
-SELECT alkstore.add_children(queue, p.job_id, queue, ARRAY[c.job_id])
+SELECT alkstore.add_children(queue, p.job_id, queue, ARRAY[c.job_id], always => true)
 FROM ids p JOIN ids c USING (queue) WHERE p.job = 1 AND c.job > 1;
 SELECT pg_temp.claim(9);
 SELECT pg_temp.settle(2, 1);
@@ -134,7 +134,7 @@ SELECT pg_temp.verdict('[children] no call that keeps a child live frees its par
 
 SELECT pg_temp.start('ack');
 SELECT pg_temp.enqueue(1), pg_temp.enqueue(2);
-SELECT alkstore.add_children(queue, p.job_id, queue, ARRAY[c.job_id])
+SELECT alkstore.add_children(queue, p.job_id, queue, ARRAY[c.job_id], always => true)
 FROM ids p JOIN ids c USING (queue) WHERE p.job = 1 AND c.job > 1;
 SELECT pg_temp.claim(9);
 SELECT alkstore.fail(queue, job_id, 1) FROM ids WHERE job = 2;

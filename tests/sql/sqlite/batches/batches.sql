@@ -89,7 +89,7 @@ SELECT * FROM alkstore_batches WHERE queue = '' AND job_id = 1;
 -- [batches] with history, the final counts outlive the parent and no longer change
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -116,8 +116,8 @@ SELECT job_id, state FROM alkstore_batches ORDER BY 1;
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2]');
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[3, 4]');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3);
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 2, 'c', 4);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 3, 1);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 2, 'c', 4, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 3
@@ -148,7 +148,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('c', 60);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -164,7 +164,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -181,7 +181,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload, dead_letter_retention_s) VALUES ('p', '1', 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -201,7 +201,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -272,7 +272,7 @@ SELECT parent_queue, parent_id, state FROM alkstore_parents WHERE queue = 'c' AN
 INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('p', 60);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2

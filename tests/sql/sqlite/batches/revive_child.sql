@@ -32,7 +32,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a revived child can die again or be cancelled
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -55,7 +55,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a delayed parent keeps its run_at
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -80,7 +80,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a delayed parent still waits after its run_at
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -99,7 +99,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a running parent keeps its claim, and sees the new outcome
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -128,7 +128,7 @@ SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 -- [revive-child] a started parent does not wait after a retry, a release or a lapse
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -162,7 +162,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] the end of a revived child does not shorten the retry delay of its parent
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -182,7 +182,7 @@ SELECT job_id, condition FROM alkstore_jobs ORDER BY 1;
 -- [revive-child] a parent that is revived after its child waits for it
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -211,7 +211,7 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 -- [revive-child] a parent that is revived before its child waits for it
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -236,7 +236,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a child that succeeds while its parent is dead counts as succeeded
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -260,7 +260,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a revived parent accepts children until it starts
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -271,7 +271,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('p', 1, 1);
 INSERT INTO alkstore_revive(queue, job_id) VALUES ('p', 1);
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[3, 4]');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 3, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
@@ -280,7 +280,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
 INSERT INTO alkstore_retry(queue, job_id, attempt, delay_s) VALUES ('p', 1, 2, 0);
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 4) RETURNING queue;
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 4, 1) RETURNING queue;
 --> (no rows)
 SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore_batches ORDER BY 1;
 --> 1|started|2|0|0|1|1
@@ -288,8 +288,8 @@ SELECT job_id, state, total, remaining, succeeded, dead, cancelled FROM alkstore
 -- [revive-child] a revived nested parent waits for its children, and its own parent waits for it
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'p', value FROM json_each('[1, 2]');
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'c', value FROM json_each('[3, 4]');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'p', 2);
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 2, 'c', 3), ('p', 2, 'c', 4);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'p', 2, 1);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 2, 'c', 3, 1), ('p', 2, 'c', 4, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 3
@@ -363,7 +363,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [reschedule] a started parent can be delayed although it has a live child
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -444,7 +444,7 @@ SELECT condition FROM alkstore_jobs WHERE job_id = 1;
 -- [revive-child] a released parent waits for a revived child, and accepts its continuation
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -466,7 +466,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
 INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('c', 2, 2);
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 3);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 3, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
@@ -480,7 +480,7 @@ SELECT state, total, succeeded, cancelled FROM alkstore_batches;
 -- [revive-child] a released parent waits for a child that was revived during its claim
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
@@ -503,7 +503,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 -- [revive-child] a released parent also waits for the delay of its release
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '0');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2

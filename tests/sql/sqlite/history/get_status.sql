@@ -232,8 +232,8 @@ INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '0');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
-VALUES ('q', 1, 'q/tenant=a', 2), ('q', 1, 'q/tenant=a', 3), ('q', 1, 'q/tenant=a', 4);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always)
+VALUES ('q', 1, 'q/tenant=a', 2, 1), ('q', 1, 'q/tenant=a', 3, 1), ('q', 1, 'q/tenant=a', 4, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2

@@ -328,7 +328,7 @@ SELECT DISTINCT condition FROM ids LEFT JOIN alkstore_jobs USING (queue, job_id)
 INSERT INTO start VALUES ('enqueue'), ('once'), ('debounce');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('parents', '0');
 INSERT INTO enqueue(job) VALUES (1);
-INSERT INTO alkstore_add_children SELECT 'parents', 1, queue, job_id FROM ids;
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'parents', 1, queue, job_id FROM ids;
 SELECT DISTINCT parent_id FROM ids LEFT JOIN alkstore_child_jobs USING (queue, job_id);
 --> 1
 INSERT INTO claim VALUES (9);

@@ -111,7 +111,7 @@ SELECT DISTINCT job, attempts FROM ids LEFT JOIN alkstore_jobs USING (queue, job
 .read tests/sql/sqlite/queue/_every_call.sql
 INSERT INTO start VALUES ('ack'), ('fail'), ('retry');
 INSERT INTO enqueue(job, max_attempts) VALUES (1, 1), (2, 1), (3, 1);
-INSERT INTO alkstore_add_children SELECT queue, p.job_id, queue, c.job_id
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) SELECT queue, p.job_id, queue, c.job_id, 1
 FROM ids p JOIN ids c USING (queue) WHERE p.job = 1 AND c.job > 1;
 INSERT INTO claim VALUES (9);
 INSERT INTO settle(job, attempt) VALUES (2, 1);
@@ -130,7 +130,7 @@ FROM calls JOIN ids USING (queue) LEFT JOIN alkstore_batches USING (queue, job_i
 .read tests/sql/sqlite/queue/_every_call.sql
 INSERT INTO start VALUES ('retry'), ('release'), ('decline'), ('heartbeat');
 INSERT INTO enqueue(job) VALUES (1), (2);
-INSERT INTO alkstore_add_children SELECT queue, p.job_id, queue, c.job_id
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT queue, p.job_id, queue, c.job_id
 FROM ids p JOIN ids c USING (queue) WHERE p.job = 1 AND c.job > 1;
 INSERT INTO claim VALUES (9);
 INSERT INTO settle(job, attempt) VALUES (2, 1);
@@ -142,7 +142,7 @@ SELECT DISTINCT state, remaining FROM ids LEFT JOIN alkstore_batches USING (queu
 .read tests/sql/sqlite/queue/_every_call.sql
 INSERT INTO start VALUES ('ack');
 INSERT INTO enqueue(job) VALUES (1), (2);
-INSERT INTO alkstore_add_children SELECT queue, p.job_id, queue, c.job_id
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) SELECT queue, p.job_id, queue, c.job_id, 1
 FROM ids p JOIN ids c USING (queue) WHERE p.job = 1 AND c.job > 1;
 INSERT INTO claim VALUES (9);
 INSERT INTO alkstore_fail(queue, job_id, attempt) SELECT queue, job_id, 1 FROM ids WHERE job = 2;

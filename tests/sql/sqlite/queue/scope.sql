@@ -7,7 +7,7 @@ INSERT INTO start VALUES ('ack'), ('retry'), ('release'), ('decline'), ('fail'),
 INSERT INTO alkstore_set_history VALUES ('q', 1000), ('p', 1000);
 INSERT INTO alkstore_set_dead_notice VALUES ('q/tenant=a', 'q/tenant=a');
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q/tenant=a', value FROM json_each('[1, 2, 3, 4, 5]');
-INSERT INTO alkstore_add_children SELECT 'q/tenant=a', 1, 'q/tenant=a', value FROM json_each('[2, 3, 4, 5]');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) SELECT 'q/tenant=a', 1, 'q/tenant=a', value FROM json_each('[2, 3, 4, 5]');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q/tenant=a', 'w', 3);
 INSERT INTO alkstore_fail(queue, job_id, attempt) VALUES ('q/tenant=a', 3, 1);
 INSERT INTO alkstore_ack_with_results(queue, job_id, attempt, result) VALUES ('q/tenant=a', 4, 1, '7');
@@ -40,7 +40,7 @@ INSERT INTO alkstore_release SELECT queue, job_id, 1, 60 FROM others RETURNING j
 INSERT INTO alkstore_add_children(queue, job_id) SELECT queue, job_id FROM others RETURNING job_id;
 INSERT INTO alkstore_claim_job SELECT queue, job_id, 'w' FROM others;
 INSERT INTO alkstore_cancel_batch(queue, job_id) SELECT queue, job_id FROM others;
-INSERT INTO alkstore_add_children VALUES ('q/tenant=a', 1, 'q', 7);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('q/tenant=a', 1, 'q', 7);
 --! AK003
 -- These two calls cover the tenants of a base queue.
 INSERT INTO alkstore_end_claims(queue, job_id, worker_id) SELECT *, 'w' FROM others WHERE queue <> 'q' RETURNING job_id;

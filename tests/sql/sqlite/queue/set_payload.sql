@@ -112,7 +112,7 @@ SELECT count(*) FROM __alkstore_payload;
 -- [set-payload] a parent keeps waiting for its child
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '0');
-INSERT INTO alkstore_add_children VALUES ('q', 1, 'q', 2);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('q', 1, 'q', 2);
 INSERT INTO alkstore_set_payload(queue, job_id, payload) VALUES ('q', 1, '1') RETURNING 1;
 --> 1
 INSERT INTO alkstore_set_payload(queue, job_id, payload) VALUES ('q', 2, '2') RETURNING 1;
