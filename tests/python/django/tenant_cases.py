@@ -102,7 +102,6 @@ def copying():
 def sync(): ...
 
 
-@override_settings(ALKSTORE_INHERIT_TENANT=True)
 class Inheritance(TransactionTestCase):
     def setUp(self):
         seen.clear()
@@ -188,34 +187,44 @@ class Inheritance(TransactionTestCase):
         for each in (picklable_task, changed, changed.enqueue().task):
             self.assertEqual(astuple(pickle.loads(pickle.dumps(each))), astuple(each))
 
-    def test_a_job_that_can_overlap_its_periodic_task_warns(self):
-        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
+    @override_settings(ALKSTORE_INHERIT_TENANT=True)
+    def test_a_job_that_could_overlap_its_periodic_task_needs_a_choice(self):
+        with self.assertRaisesRegex(InvalidOption, "could overlap the scheduled runs"):
             note.using(tenant="acme").after([sync.prepare()]).enqueue(0)
-        self.assertIn("can overlap the scheduled runs", logs.output[0])
+        note.using(tenant="acme").after([sync.using(inherit_tenant=False).prepare()]).enqueue(0)
         self.assertEqual(run_tasks(), 2)
+
+    def test_a_key_needs_a_choice(self):
+        def enqueue():
+            note.using(tenant="acme").after([note.using(serial_key="k").prepare(1)]).enqueue(0)
+
+        with self.assertRaisesRegex(InvalidOption, "serial_key would apply only within"):
+            enqueue()
+        for setting, tenant in (True, "acme"), (False, None):
+            with override_settings(ALKSTORE_INHERIT_TENANT=setting):
+                enqueue()
+            run_tasks()
+            self.assertEqual(seen, {0: "acme", 1: tenant})
 
     def test_a_task_cancels_the_job_that_it_enqueued(self):
         result = cancelling.using(tenant="acme").enqueue()
-        with self.assertLogs("alkstore.tasks", "WARNING"):
-            self.assertFalse(cancelling.cancel(result.id))
+        with self.assertRaisesRegex(InvalidOption, "has a tenant"):
+            cancelling.cancel(result.id)
         run_tasks()
         self.assertEqual(seen, {"cancelled": True})
 
     @override_settings(ALKSTORE_LIMITS={"emails": {"rate": 1}})
     def test_an_inherited_tenant_cannot_bypass_a_plain_limit(self):
-        batch = note.using(tenant=7).after([note.using(queue_name="emails").prepare(1)])
-        with self.assertRaisesRegex(InvalidOption, "ALKSTORE_LIMITS.*inherit_tenant=False"):
-            batch.enqueue(0)
+        def enqueue():
+            note.using(tenant=7).after([note.using(queue_name="emails").prepare(1)]).enqueue(0)
 
-    @override_settings(ALKSTORE_INHERIT_TENANT=None)
-    def test_a_batch_warns_once_without_the_setting(self):
-        with self.assertLogs("alkstore.tasks", "WARNING") as logs:
-            for _ in range(2):
-                note.using(tenant="acme").after([note.prepare(1)]).enqueue(0)
-        [message] = logs.output
-        self.assertIn("ALKSTORE_INHERIT_TENANT = True", message)
-        run_tasks()
-        self.assertEqual(seen, {0: "acme", 1: None})
+        with self.assertRaisesRegex(InvalidOption, "plain limit of queue 'emails'"):
+            enqueue()
+        with (
+            override_settings(ALKSTORE_INHERIT_TENANT=True),
+            self.assertRaisesRegex(InvalidOption, "ALKSTORE_LIMITS.*inherit_tenant=False"),
+        ):
+            enqueue()
 
     @override_settings(ALKSTORE_INHERIT_TENANT="False")
     def test_other_types_are_refused(self):

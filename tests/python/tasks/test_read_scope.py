@@ -5,6 +5,7 @@ from contextlib import closing
 
 import pytest
 
+from alkstore import InvalidOption
 from alkstore.tasks import App
 
 
@@ -49,7 +50,9 @@ def test_a_read_covers_all_tenants_unless_it_names_one(engine_app, tenant):
 def test_a_task_without_the_tenant_waits_but_does_not_cancel(engine_app):
     step = declare(engine_app)
     job_id = step.using(tenant="a").after([step.prepare()]).enqueue()
-    assert (step.cancel(job_id), step.cancel_batch(job_id)) == (False, 0)
+    for cancel in (step.cancel, step.cancel_batch):
+        with pytest.raises(InvalidOption, match="has a tenant"):
+            cancel(job_id)
     with pytest.raises(TimeoutError):
         step.wait(job_id, timeout_s=0)
     assert step.get_status(job_id).batch.remaining == 1

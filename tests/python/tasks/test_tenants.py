@@ -143,7 +143,7 @@ def test_options_and_keys_apply_within_a_tenant(engine_app):
     once = [task.using(unique_key="k").enqueue(1) for task in (acme, acme, globex)]
     assert [job_id is None for job_id in once] == [False, True, False]
     assert engine_app.store.queue(acme.queue).get_job(once[0]).max_attempts == 7
-    assert [task.cancel(once[2]) for task in (deliver, acme, globex)] == [False, False, True]
+    assert [task.cancel(once[2]) for task in (acme, globex)] == [False, True]
     acme.using(priority=1).enqueue(2)
     for event in (3, 4):
         globex.using(unique_key="later", debounce_s=60).enqueue(event)
@@ -232,7 +232,7 @@ def test_tenants_are_parents_and_children(engine_app, run):
     parent_id = acme.after(children).enqueue(3)
     assert acme.get_progress(parent_id).remaining == 2
     run(engine_app)
-    assert (set(runs[:2]), runs[2:]) == ({(None, 1), ("initech", 2)}, [("acme", 3)])
+    assert (set(runs[:2]), runs[2:]) == ({("acme", 1), ("initech", 2)}, [("acme", 3)])
 
 
 @pytest.mark.slow
