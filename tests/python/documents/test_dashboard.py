@@ -20,7 +20,7 @@ from tests.python.helpers.manual import BLOCK, ROOT, URL
 pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
-FASTAPI, FLASK, DJANGO = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
+FASTAPI, FLASK, OWN_LOGIN, DJANGO = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
 PASSWORD = "pässword"
 both_frameworks = pytest.mark.parametrize("example", [FASTAPI, FLASK], ids=["fastapi", "flask"])
 
@@ -106,7 +106,9 @@ def test_a_mounted_dashboard_refuses_every_route_without_the_login(
     mount: Mount, example: str, sqlite_path: Path
 ) -> None:
     browser = mount(example)["browser"]
-    routes = [route.path for route in alkstore.web.app(sqlite_path, write=True).routes]
+    routes = [
+        route.path for route in alkstore.web.app(sqlite_path, behind_login=True, write=True).routes
+    ]
     for path in (*routes, "/static/style.css", "/metrics", "//jobs", "/dead/"):
         for method in "GET", "HEAD", "POST":
             answer = browser.request(method, f"/jobs{path}?queue=q")
@@ -143,27 +145,17 @@ def test_a_mounted_dashboard_works_with_the_login(
 
 
 @both_frameworks
-def test_an_empty_password_admits_nobody(mount: Mount, example: str) -> None:
-    browser = mount(example, password="")["browser"]
-    assert browser.get("/jobs/", headers=login("admin:")).status_code == 401
+def test_an_empty_password_is_refused(mount: Mount, example: str) -> None:
+    with pytest.raises(alkstore.InvalidOption, match="password must be a non-empty string"):
+        mount(example, password="")
 
 
-@both_frameworks
-def test_the_login_can_come_from_the_session_of_the_site(mount: Mount, example: str) -> None:
-    session = "session" if example == FLASK else "request.session"
-    check = 'PASSWORD != "" and compare_digest(given, expected)'
-    own_login = example.replace(check, f'"admin" in {session}')
-    if example == FLASK:
-        own_login += "from flask import session\nsite.secret_key = 'key'\n"
-    parameter = "" if example == FLASK else "request: Request"
-    own_login += (
-        f"@site.get('/login')\ndef log_in({parameter}): return {session}.setdefault('admin', 'ada')"
-    )
-    names = mount(own_login)
-    if example == FASTAPI:
-        names["site"].add_middleware(SessionMiddleware, secret_key=PASSWORD)
+def test_the_login_can_come_from_the_session_of_the_site(mount: Mount) -> None:
+    log_in = "def log_in(request: Request): request.session['is_admin'] = True"
+    names = mount(f"{OWN_LOGIN}@site.get('/login')\n{log_in}")
+    names["site"].add_middleware(SessionMiddleware, secret_key=PASSWORD)
     statuses = [names["browser"].get(path).status_code for path in ("/jobs/", "/login", "/jobs/")]
-    assert statuses == [401, 200, 200]
+    assert statuses == [403, 200, 200]
 
 
 def test_the_dashboard_mounts_in_django_behind_the_admin_login(sqlite_path: Path) -> None:

@@ -29,6 +29,6 @@ def confirm(app, page):
 
 def seen(target: str, path: str, **options: bool) -> Page:
     """Fetch a page from a new application, which has an empty cache."""
-    answer = client(web.app(target, **options)).get(path)
+    answer = client(web.app(target, behind_login=True, **options)).get(path)
     assert answer.status_code == 200
     return Page(answer.text)

@@ -116,7 +116,7 @@ def test_the_overview_names_only_clear_slowdowns(target, report, clock):
 @on_sqlite
 @pytest.mark.usefixtures("slowed")
 def test_a_comparison_that_timed_out_is_repeated_after_a_minute(target, monkeypatch):
-    app = client(web.app(target, write=True))
+    app = client(web.app(target, behind_login=True, write=True))
     for now, limit_s, text in ((1, -1, "timed out"), (60, None, "timed out"), (61, None, "resize")):
         monkeypatch.setattr(cache, "monotonic", lambda now=now: now)
         monkeypatch.setattr(task_stats, "_TIMEOUT_S", limit_s)
@@ -140,7 +140,7 @@ def test_the_overview_needs_no_grant_on_task_statistics(store, roles):
 def test_every_task_name_has_a_page(target, report, command):
     names = ["", " ", "(other)", "<script>'%s alkstore.x&a=#/", "\x1b[2J\n\u202e", "日" * 200]
     report(*({"task": name, "done": 1} for name in names))
-    browser = client(web.app(target))
+    browser = client(web.app(target, behind_login=True))
     links = [link for link in Page(browser.get("/tasks").text).links if link.startswith("task?")]
     pages = [browser.get(link).text for link in links]
     assert [Page(html).rows[1][:2] for html in pages] == [["Last hour", "1"]] * len(names)
@@ -150,7 +150,7 @@ def test_every_task_name_has_a_page(target, report, command):
 
 @pytest.mark.slow
 def test_empty_pages_and_invalid_parameters(installed_target):
-    browser = client(web.app(installed_target))
+    browser = client(web.app(installed_target, behind_login=True))
     for path in ("tasks", "tasks?queue=%00", "task?queue=q&task=%00", "queue?queue=q"):
         assert "No worker has reported" in browser.get(path).text
     assert browser.get("batches").status_code == 200
@@ -158,7 +158,12 @@ def test_empty_pages_and_invalid_parameters(installed_target):
     for path in (*invalid, "queue?queue=q&span=x", "batches?state=x", "batches?after=x"):
         assert browser.get(path).status_code == 400
     for path in ("tasks", "task?queue=q&task=a"):
-        assert client(web.app(installed_target, payloads=False)).get(path).status_code == 404
+        assert (
+            client(web.app(installed_target, behind_login=True, payloads=False))
+            .get(path)
+            .status_code
+            == 404
+        )
 
 
 @pytest.mark.parametrize(

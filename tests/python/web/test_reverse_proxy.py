@@ -107,7 +107,7 @@ def site_port(sqlite_path):
     """The port of an application that mounts the dashboard at /jobs."""
     alkstore.install(sqlite_path)
     site = Starlette()
-    site.mount("/jobs", web.app(sqlite_path, write=True))
+    site.mount("/jobs", web.app(sqlite_path, behind_login=True, write=True))
     server = uvicorn.Server(uvicorn.Config(site, log_config=None, lifespan="off", ws="none"))
     with socket.create_server(("127.0.0.1", 0)) as listener:
         thread = Thread(target=server.run, args=([listener],))

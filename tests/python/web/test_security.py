@@ -13,14 +13,14 @@ from starlette.types import ASGIApp
 
 import alkstore
 from alkstore import web
-from alkstore.web.server import require_login_link
+from alkstore.web.middleware import LoginLinkMiddleware
 from tests.python.helpers.html import client
 
 
 @pytest.fixture
 def page(sqlite_path: Path) -> ASGIApp:
     alkstore.install(sqlite_path)
-    return web.app(sqlite_path, write=True)
+    return web.app(sqlite_path, behind_login=True, write=True)
 
 
 @pytest.mark.parametrize(
@@ -75,7 +75,7 @@ def links() -> list[str]:
 @pytest.fixture
 def door(links: list[str]) -> ASGIApp:
     inside = Starlette(routes=[Route("/{path:path}", lambda request: PlainTextResponse("inside"))])
-    return require_login_link(inside, "http://127.0.0.1:1", links.append)
+    return LoginLinkMiddleware(inside, "http://127.0.0.1:1", links.append)
 
 
 def test_a_login_link_works_for_only_one_browser(door: ASGIApp, links: list[str]) -> None:
@@ -99,7 +99,7 @@ def test_a_login_link_works_for_only_one_browser(door: ASGIApp, links: list[str]
 
 
 def test_the_cookie_is_secure_for_an_https_link(page: ASGIApp, links: list[str]) -> None:
-    browser = client(require_login_link(page, "https://dashboard.example", links.append))
+    browser = client(LoginLinkMiddleware(page, "https://dashboard.example", links.append))
     assert browser.get(links[0]).headers["set-cookie"].endswith("; Secure")
 
 
@@ -120,3 +120,31 @@ def test_a_wrong_token_or_cookie(door: ASGIApp, links: list[str], given: str) ->
 def test_an_unknown_host_header_is_refused(door: ASGIApp, name: str, status: int) -> None:
     """This prevents DNS rebinding attacks."""
     assert client(door, f"http://{name}").get("/").status_code == status
+
+
+def test_the_login_link_works_on_an_ipv6_address(page: ASGIApp, links: list[str]) -> None:
+    browser = client(LoginLinkMiddleware(page, "http://[::1]:8760", links.append))
+    link = links[0].removeprefix("http://[::1]:8760")
+    assert browser.get(link, headers={"host": "[::2]:8760"}).status_code == 400
+    assert browser.get(link, headers={"host": "[::1]:8760"}).status_code == 200
+
+
+# -- alkstore.web.app -----------------------------------------------------------------------------
+
+
+def test_a_mounted_dashboard_needs_a_login(sqlite_path: Path) -> None:
+    for options in ({}, {"password": None}, {"behind_login": "False"}):
+        with pytest.raises(alkstore.InvalidOption, match="or behind_login=True if"):
+            web.app(sqlite_path, **options)
+    for options in ({"password": ""}, {"password": b"x"}, {"password": "", "behind_login": True}):
+        with pytest.raises(alkstore.InvalidOption, match="non-empty string"):
+            web.app(sqlite_path, **options)
+
+
+@pytest.mark.parametrize("behind_login", [False, True])
+def test_a_password_is_checked(sqlite_path: Path, behind_login: bool) -> None:
+    alkstore.install(sqlite_path)
+    password = "pä:ss"
+    browser = client(web.app(sqlite_path, password=password, behind_login=behind_login))
+    logins = [None, ("admin", "pä"), ("ada", password), ("admin", password)]
+    assert [browser.get("/", auth=login).status_code for login in logins] == [401, 401, 401, 200]
