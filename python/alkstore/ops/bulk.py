@@ -26,7 +26,7 @@ from ..queue import Queue
 from ..store import Store
 from .dead_jobs import in_range, retrying, scan
 from .job_batches import has_batches, parents_among
-from .job_filter import JobFilter
+from .job_filter import JobFilter, error_criteria
 from .job_search import find_pages
 from .views import COUNTS, IS_RETRYING, Views
 
@@ -286,8 +286,7 @@ def _still_matching(
         criteria[f"{views.to_unix_sql.format('died_at')} <= %s"] = found_at
         return _select(views, _DEAD_JOBS + in_queue, job_ids, criteria)
     criteria["condition = %s"] = None if filter.condition == "live" else filter.stored_condition
-    criteria[f"{views.find_function}(retry_error, %s) > 0"] = filter.error
-    source = _LIVE_JOBS + in_queue
+    source = " AND ".join([_LIVE_JOBS + in_queue, *error_criteria(views, filter)])
     if filter.condition == "retrying":
         source += f" AND {IS_RETRYING}"
     if action == "reschedule":

@@ -40,7 +40,7 @@ def find_completed(
     The filter's condition is not used. The cost depends on the number of queues that have completed
     jobs, but not on the number of jobs. Raises InvalidOption as `find_jobs` does.
     """
-    if filter.key is not None or filter.error is not None:
+    if (filter.key, filter.error, filter.message) != (None, None, None):
         raise InvalidOption(
             "invalid_option: succeeded jobs have no key or error, so remove those two filters"
         )

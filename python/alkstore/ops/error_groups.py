@@ -8,13 +8,20 @@ from contextlib import closing
 from operator import itemgetter
 from typing import Any
 
-from .dead_jobs import in_range, retrying, scan
+from .dead_jobs import Query, in_range, retrying, scan
+from .job_batches import sql_ids
 from .job_filter import JobFilter
 from .views import Row, Views, base_queue
 
+_IDS_PER_QUERY = 5000
 
-def find_groups(views: Views, filter: JobFilter, limit: int) -> tuple[int, list[Row]]:
+
+def find_groups(
+    views: Views, filter: JobFilter, limit: int, among: Sequence[int] | None = None
+) -> tuple[int, list[Row]]:
     """Return the `limit` largest groups in the filter's queue, tenant and period.
+
+    `among` limits them to the jobs with these IDs, which a search for other criteria has found.
 
     `error` is the text that a group has in common. `queues` has the number of its jobs in each
     queue, largest first. Tenants count under their base queue, unless the filter names a tenant.
@@ -24,13 +31,14 @@ def find_groups(views: Views, filter: JobFilter, limit: int) -> tuple[int, list[
     sql = f"""
         SELECT queue, {views.error_group_sql}, count(*), {views.to_unix_sql.format("min(died_at)")},
           {views.to_unix_sql.format("max(died_at)")}, max(job_id)
-        FROM alkstore._jobs_by_error WHERE {in_range(views, filter)} GROUP BY 1, 2"""
+        FROM alkstore._jobs_by_error WHERE {in_range(views, filter)}"""
 
     def shown(name: str) -> str:
         return (filter.queue or base_queue(name)) if filter.tenant is None else name
 
     with views.snapshot():
-        parts = ((shown(queue), *rest) for queue, *rest in scan(views, views.rows, sql))
+        found = _scan_among(views, views.rows, among, sql, "GROUP BY 1, 2")
+        parts = ((shown(queue), *rest) for queue, *rest in found)
         groups = [*_largest(parts, limit)]
         where = f"state = 'dead' AND {views.in_queue(filter.queue)}"
         jobs = views.jobs([group["job_id"] for group in groups], where, whole=False)
@@ -43,12 +51,28 @@ def find_groups(views: Views, filter: JobFilter, limit: int) -> tuple[int, list[
         return views.now(), groups
 
 
-def group_members(views: Views, filter: JobFilter, error: str) -> Iterator[tuple[int, int, str]]:
+def group_members(
+    views: Views, filter: JobFilter, error: str, among: Sequence[int] | None = None
+) -> Iterator[tuple[int, int, str]]:
     """Yield died_at, the ID and the full queue name of each job in a group, by ID."""
     sql = f"""
         SELECT {views.to_unix_sql.format("died_at")}, job_id, queue FROM alkstore._jobs_by_error
-        WHERE {in_range(views, filter)} AND {views.error_group_sql} = %s ORDER BY job_id"""
-    return scan(views, retrying(views.rows), sql, error)
+        WHERE {in_range(views, filter)} AND {views.error_group_sql} = %s"""
+    return _scan_among(views, retrying(views.rows), among, sql, "ORDER BY job_id", error)
+
+
+def _scan_among(
+    views: Views, query: Query, among: Sequence[int] | None, sql: str, ending: str, *values: Any
+) -> Iterator[tuple[Any, ...]]:
+    """Like `scan`, optionally for only some jobs. `sql` ends with its WHERE clause."""
+    if among is None:
+        yield from scan(views, query, f"{sql} {ending}", *values)
+        return
+    job_ids = sorted(among)
+    for start in range(0, len(job_ids), _IDS_PER_QUERY):
+        part = job_ids[start : start + _IDS_PER_QUERY]
+        listed = f"{sql} AND job_id IN ({sql_ids(part)}) {ending}"
+        yield from [*query(listed, (part[0] - 1, part[-1], *values))]
 
 
 def _largest(parts: Iterable[Sequence[Any]], limit: int) -> Iterator[Row]:

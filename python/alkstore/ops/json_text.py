@@ -36,12 +36,22 @@ def task_name(payload: str) -> str | None:
     return None
 
 
-def json_pattern(text: str) -> str:
+def json_pattern(text: str, *, ignore_case: bool = False) -> str:
     """Return a regular expression for every way in which JSON can spell the text.
 
     It is valid in Python and PostgreSQL, and applies to JSON that uses ESCAPED_BACKSLASH.
     """
-    return "".join(f"(?:{'|'.join(_spellings(character))})" for character in text)
+    groups = []
+    for character in text:
+        cases = letter_cases(character) if ignore_case else [character]
+        groups.append("|".join(spelling for case in cases for spelling in _spellings(case)))
+    return "".join(f"(?:{group})" for group in groups)
+
+
+def letter_cases(character: str) -> list[str]:
+    """Return a character with its other cases, leaving out longer ones such as SS for ß."""
+    cases = {character, character.lower(), character.upper()}
+    return sorted(case for case in cases if len(case) == 1)
 
 
 def _spellings(character: str) -> list[str]:

@@ -1,4 +1,4 @@
-"""Statistics by task, and which tasks have become slower. SQL: task_stats."""
+"""Statistics by task, and which tasks are slower or failing now. SQL: task_stats."""
 
 from __future__ import annotations
 
@@ -25,6 +25,9 @@ _COMPARISONS = (("hour", "p50"), ("day", "p50"), ("day", "p95"))
 # The median of a task with both fast and slow runs can jump between them while its mean stays.
 _MIN_MEAN_FACTOR = 1.5
 _TIMEOUT_S = 2.0
+# A task is failing if at least this many of the last hour's runs failed, and this share of them.
+_MIN_FAILURES = 5
+_FAILING_RATE = 0.2
 
 # The orders of a list of tasks. The largest value comes first, and ties are sorted by name.
 ORDERS: dict[str, Callable[[Row], tuple[float, ...]]] = {
@@ -39,7 +42,7 @@ ORDERS: dict[str, Callable[[Row], tuple[float, ...]]] = {
 
 
 def list_tasks(views: Views, span: str, queue: str | None) -> list[Row]:
-    """Return the tasks that ran within a span, with `baseline_p50_ms`, `_p95_ms` and `slower`."""
+    """Return the tasks of a span, with `baseline_p50_ms`, `_p95_ms`, `slower` and `failing`."""
     where = selection(views, queue, None) + ("" if span == "week" else " AND span <> 'week'")
     return [
         {
@@ -47,6 +50,7 @@ def list_tasks(views: Views, span: str, queue: str | None) -> list[Row]:
             "baseline_p50_ms": spans.get("baseline", {}).get("took_p50_ms"),
             "baseline_p95_ms": spans.get("baseline", {}).get("took_p95_ms"),
             "slower": find_slowdown(spans),
+            "failing": find_failures(spans),
         }
         for spans in _read(views, where)
         if span in spans
@@ -84,7 +88,8 @@ def sort_tasks(tasks: Iterable[Row], order: str) -> list[Row]:
 def find_slowdown(spans: Mapping[str, Row]) -> Row | None:
     """Return the first comparison in which a task's run time has at least doubled, or None.
 
-    A task that is too new to have a baseline is compared with its last day.
+    A task that is too new to have a baseline is compared with its last day. A task that was back
+    to normal in the last hour has recovered, however slow its day was.
     """
     known = (spans[name] for name in ("baseline", "day") if name in spans)
     usual = next((row for row in known if row["runs"] >= _MIN_BASELINE_RUNS), None)
@@ -99,7 +104,7 @@ def find_slowdown(spans: Mapping[str, Row]) -> Row | None:
             continue
         # A task that rarely runs must stand out even from its slow runs.
         bar_ms = usual[column if is_reliable else "took_p95_ms"]
-        if recent_ms >= max(_SLOWER_FACTOR * bar_ms, bar_ms + _MIN_INCREASE_MS):
+        if _has_doubled(recent_ms, bar_ms) and not _has_recovered(spans, usual, column):
             return {
                 "factor": round(recent_ms / max(usual[column], 1), 1),
                 "span": span,
@@ -108,6 +113,25 @@ def find_slowdown(spans: Mapping[str, Row]) -> Row | None:
                 "to_ms": recent_ms,
             }
     return None
+
+
+def _has_doubled(recent_ms: float, usual_ms: float) -> bool:
+    return recent_ms >= max(_SLOWER_FACTOR * usual_ms, usual_ms + _MIN_INCREASE_MS)
+
+
+def _has_recovered(spans: Mapping[str, Row], usual: Row, column: str) -> bool:
+    latest_ms = spans.get("hour", {}).get(column)
+    return latest_ms is not None and not _has_doubled(latest_ms, usual[column])
+
+
+def find_failures(spans: Mapping[str, Row]) -> Row | None:
+    """Return the last hour's `runs`, `failures` and `rate` if a task is failing, or else None."""
+    if (hour := spans.get("hour")) is None:
+        return None
+    failures = hour["retried"] + hour["failed"]
+    if failures < _MIN_FAILURES or hour["failure_rate"] < _FAILING_RATE:
+        return None
+    return {"runs": hour["runs"], "failures": failures, "rate": hour["failure_rate"]}
 
 
 def read_clear_slowdowns(views: Views) -> list[Row] | None:
@@ -121,7 +145,7 @@ def read_clear_slowdowns(views: Views) -> list[Row] | None:
     # "(other)" and "(unknown)" are changing mixtures of tasks.
     sql = f"""
         SELECT queue, task, span, {", ".join(columns)} FROM alkstore.task_stats
-        WHERE span <> 'week' AND runs >= {_RELIABLE_RUNS["p50"]}
+        WHERE span <> 'week' AND (span = 'hour' OR runs >= {_RELIABLE_RUNS["p50"]})
           AND task NOT IN ('(other)', '(unknown)')"""
     tasks = defaultdict[tuple[str, str], dict[str, Row]](dict)
     try:
@@ -141,12 +165,16 @@ def read_clear_slowdowns(views: Views) -> list[Row] | None:
 
 
 def _find_clear_slowdown(spans: Mapping[str, Row]) -> Row | None:
-    # A task that is back to normal in the last hour has recovered, however slow its day was.
-    latest = "hour" if "hour" in spans else "day"
-    if (slower := find_slowdown(spans)) is None or slower["span"] != latest:
+    # An hour with few runs can show a recovery, but not a slowdown.
+    reliable = {span: row for span, row in spans.items() if row["runs"] >= _RELIABLE_RUNS["p50"]}
+    if (slower := find_slowdown(reliable)) is None:
         return None
-    usual_ms = (spans.get("baseline") or spans["day"])["took_avg_ms"]
-    return slower if spans[latest]["took_avg_ms"] >= _MIN_MEAN_FACTOR * usual_ms else None
+    usual = reliable.get("baseline") or reliable["day"]
+    latest = "hour" if "hour" in reliable else "day"
+    if slower["span"] != latest or _has_recovered(spans, usual, "took_p50_ms"):
+        return None
+    is_clear = spans[latest]["took_avg_ms"] >= _MIN_MEAN_FACTOR * usual["took_avg_ms"]
+    return slower if is_clear else None
 
 
 def describe_slowdown(slower: Row) -> str:
