@@ -77,7 +77,7 @@ BEGIN
     WHEN json_valid(CAST(NEW.payload AS TEXT)) THEN NULL
     -- json_valid does not say why it fails. It accepts at least 1000 levels, so with fewer brackets the depth is not the cause.
     WHEN length(NEW.payload) - length(replace(replace(NEW.payload, '[', ''), '{', '')) > 1000 THEN
-      RAISE(ABORT, 'AK002 invalid_payload: the payload is nested too deeply (use at most 500 levels), or is not JSON text')
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text, or is nested too deeply (use at most 500 levels)')
     ELSE RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
   END;
 END;

@@ -21,4 +21,4 @@ SELECT max_bytes FROM alkstore_payload_limit;
 
 -- [payload] the error for a payload that is nested too deeply names that cause
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', printf('%.*c%.*c', 3000, '[', 3000, ']'));
---! AK002 invalid_payload: the payload is nested too deeply
+--! AK002 invalid_payload: the payload is not JSON text, or is nested too deeply
