@@ -106,12 +106,12 @@ def test_not_installed_on_sqlite(command, target):
 def version_mismatch():
     """Return the quoted message, with this package's versions in place of the page's examples."""
     [message] = quoted("VersionMismatch")
-    message = message.replace("version 0.18.0", f"version {SCHEMA_VERSION}")
-    return message.replace("of 0.18.0", f"of {OLDEST_SCHEMA}")
+    message = message.replace("version 0.32.0", f"version {SCHEMA_VERSION}")
+    return message.replace("of 0.32.0", f"of {OLDEST_SCHEMA}")
 
 
 def test_version_mismatch_on_postgres(empty_pg_url):
-    install_release("0.15.0", empty_pg_url)
+    install_release("0.31.0", empty_pg_url)
     assert raised(alkstore.open, empty_pg_url) == version_mismatch()
     alkstore.install(empty_pg_url)
     alkstore.open(empty_pg_url).close()
@@ -120,7 +120,7 @@ def test_version_mismatch_on_postgres(empty_pg_url):
 @pytest.mark.parametrize("engine", ["sqlite"])
 def test_version_mismatch_on_sqlite(command, target):
     with closing(sqlite3.connect(target)) as own:
-        own.executescript(releases.installer("0.15.0", "sqlite"))
+        own.executescript(releases.installer("0.31.0", "sqlite"))
         use_every_feature(target)
     assert command("stats")[2] == f"alkstore: {version_mismatch().partition(': ')[2]}"
     alkstore.open(target).close()

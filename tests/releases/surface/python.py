@@ -26,7 +26,6 @@ import alkstore
 
 from . import ANY_KEYWORD, ANY_POSITIONAL, Parameter, Signature, Surface
 
-# Only ever add to this list: earlier releases documented these paths even if today's pages do not.
 DOCUMENTED = [
     "alkstore.cli:parser",
     "alkstore.django.tasks:AlkstoreBackend",
