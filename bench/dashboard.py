@@ -153,7 +153,9 @@ def _add_backlog(store: alkstore.Store, jobs: int, tenants: int) -> None:
 
 def request(database: Database, path: str) -> tuple[float, float]:
     """Return the elapsed and CPU seconds of one uncached request."""
-    with TestClient(alkstore.web.app(database.url("dashboard"), write=True)) as client:
+    with TestClient(
+        alkstore.web.app(database.url("dashboard"), behind_login=True, write=True)
+    ) as client:
         cpu_s = database.cpu_s() + time.process_time()
         started_at = time.perf_counter()
         client.get(f"/{path}").raise_for_status()

@@ -95,7 +95,9 @@ def test_a_remedy_keeps_characters_that_python_considers_unprintable(
     for finding in (first, second):
         remedy = finding["remedy"].partition("  -- ")[0]
         assert remedy in command("doctor")[1]
-        assert remedy in client(web.app(target)).get("/").text.replace("&#39;", "'")
+        assert remedy in client(web.app(target, behind_login=True)).get("/").text.replace(
+            "&#39;", "'"
+        )
 
 
 @on_sqlite

@@ -79,13 +79,13 @@ def test_an_application_runs_with_the_recommended_roles(urls, capsys, caplog):
         assert web.total.wait(parent, timeout_s=60).result == 12
     assert "permission denied" not in caplog.text
 
-    with client(dashboard(urls["monitor"])) as browser:
+    with client(dashboard(urls["monitor"], behind_login=True)) as browser:
         for name in PAGES:
             path = "/" if name == "queues" else f"/{name}"
             answer = browser.get(path, params={"queue": "default", "id": parent})
             assert answer.status_code == 200, name
         assert "ValueError" in browser.get("/dead").text
-    with client(dashboard(urls["worker"], write=True)) as browser:
+    with client(dashboard(urls["worker"], behind_login=True, write=True)) as browser:
         browser.post("/pause?queue=sums", headers=SAME_ORIGIN_HEADERS)
     with psycopg.connect(urls["monitor"]) as monitor:
         paused = monitor.execute("SELECT queue FROM alkstore.queue_stats WHERE paused")

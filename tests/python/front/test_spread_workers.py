@@ -110,7 +110,9 @@ def test_an_app_and_the_tools_cover_every_shard(pg_url: str, shards: list[str]) 
             assert shop.work.using(tenant=tenant).get_status(job_id).result == tenant
     assert [len(rows(shard, "TABLE alkstore.schedules")) for shard in shards] == [1, 0]
     assert '"dead": 4' in python("-m", "alkstore", "stats", "--json", "--url", pg_url)
-    with TestClient(alkstore.web.app(pg_url), base_url="http://localhost") as client:
+    with TestClient(
+        alkstore.web.app(pg_url, behind_login=True), base_url="http://localhost"
+    ) as client:
         assert client.get("/").is_success
         assert str(ids["v"] + 1) in client.get("/dead?queue=b").text
 

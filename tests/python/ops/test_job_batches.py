@@ -155,7 +155,7 @@ def test_a_lost_reply_to_the_first_step_asks_to_repeat_the_cancel(
 ):
     set_batch_size(monkeypatch, 2)
     batch(store, 5)
-    app, steps = client(web.app(target, write=True)), bulk.cancel_batch
+    app, steps = client(web.app(target, behind_login=True, write=True)), bulk.cancel_batch
 
     def lose_reply(*arguments):
         next(steps(*arguments))
@@ -182,7 +182,7 @@ def test_a_cancel_does_not_succeed_while_a_child_is_locked(
     monkeypatch.setattr(actions, "_CANCEL_WAIT_S", 0)
     monkeypatch.setattr("alkstore.cli.output._REPORT_WAIT_S", 0)
     batch(store, 2)
-    app = client(web.app(roles.create("operator"), write=True))
+    app = client(web.app(roles.create("operator"), behind_login=True, write=True))
     child = store.queue("parts").claim_one("w")
     with ExitStack() as stack:
         child.heartbeat(9000, tx=stack.enter_context(store.transaction()))
@@ -206,7 +206,10 @@ def test_the_live_children_of_a_dead_parent_can_be_cancelled(command, store, tar
     batch(store, 2)
     fail_all(store, "parts", "reports")
     store.queue("parts").revive([2])
-    assert CANCEL_FORM in Page(client(web.app(target, write=True)).get("/job?id=1").text).forms
+    assert (
+        CANCEL_FORM
+        in Page(client(web.app(target, behind_login=True, write=True)).get("/job?id=1").text).forms
+    )
     assert command(*CANCEL)[1] == "job 1 in queue reports stays dead; children cancelled: 1\n"
     assert (command(*CANCEL)[0], sorted(listed(views))) == (3, [1, 3])
 
@@ -220,7 +223,7 @@ def test_a_bulk_revive_commits_children_before_their_parents(
     fail_all(store, "q")
     set_batch_size(monkeypatch, 1)
     results = record_results(monkeypatch, "for_each_job")
-    app = client(web.app(target, write=True))
+    app = client(web.app(target, behind_login=True, write=True))
     if way == "command":
         command("revive", "q", "--all")
     elif way == "error group":
@@ -251,7 +254,7 @@ def test_a_finished_batch_is_shown_from_the_history(command, store, target, end)
     assert (job["queue"], job["state"], job["batch_state"]) == (reports.name, state, state)
     assert job.keys() == objects(command("get", "3", "--json")[1])[0].keys()
     assert "3 total, 0 remaining, 1 succeeded, 2 dead, 0 cancelled" in command("get", "1")[1]
-    app = client(web.app(target, write=True))
+    app = client(web.app(target, behind_login=True, write=True))
     page = Page(app.get("/job?id=1").text)
     shown = "succeeded" if state == "done" else state
     assert f"batch state: {shown} Total 3 Remaining 0 Succeeded 1 Dead 2 Cancelled 0" in page.text
@@ -277,7 +280,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
     monkeypatch.setattr(pages, "_MAX_CHILDREN", 2)
     if engine == "postgres":
         target = request.getfixturevalue("roles").create("viewer")
-    app = client(web.app(target))
+    app = client(web.app(target, behind_login=True))
     page = Page(app.get("/job?id=1").text)
     assert "batch state: waiting Total 6 Remaining 3 Succeeded 1 Dead 1 Cancelled 1" in page.text
     assert "Waiting for its children" in page.text
@@ -292,7 +295,7 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
 @pytest.mark.slow
 @pytest.mark.usefixtures("mixed")
 def test_the_dashboard_cancels_a_batch(target, views):
-    app = client(web.app(target, write=True))
+    app = client(web.app(target, behind_login=True, write=True))
     forms = Page(app.get("/job?id=1").text).forms
     assert forms == ["cancel?queue=reports&id=1", "cancel-batch?queue=reports&id=1"]
     for count in (5, 0):

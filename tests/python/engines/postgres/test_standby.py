@@ -253,14 +253,18 @@ def test_the_cli_and_dashboard_show_the_same_on_a_standby(
         assert (look, here, there[2]) == (look, (there[0], expected, ""), "")
     for name in PAGES:
         path = f"/{name.replace('queues', '')}?queue=emails&id=1"
-        first, second = (client(web.app(server.url)).get(path) for server in pair)
+        first, second = (
+            client(web.app(server.url, behind_login=True)).get(path) for server in pair
+        )
         same = first.text.replace(f".1:{pair.primary.port}", f".1:{pair.standby.port}")
         assert (second.status_code, second.text) == (200, same)
 
     url = pair.standby.url
     assert "read-only" in failure(capsys, "enqueue", "q", "1", "--url", url)
     assert "on a primary" in failure(capsys, "tail", "s", "--url", url)
-    refused = client(web.app(url, write=True)).post("/pause?queue=q", headers=SAME_ORIGIN_HEADERS)
+    refused = client(web.app(url, behind_login=True, write=True)).post(
+        "/pause?queue=q", headers=SAME_ORIGIN_HEADERS
+    )
     assert (refused.status_code, "read-only" in refused.text) == (503, True)
 
 
