@@ -44,8 +44,6 @@ def _delays(options: Mapping[str, Any]) -> tuple[int, int | None]:
                 f"invalid_option: debounce_s cannot be combined with {name}: {reason}"
             )
     delay_s, max_delay_s = in_range("debounce_s", options["debounce_s"], 0), None
-    if delay_s:  # the database counts from the start of the current second, which may be ending
-        delay_s = min(delay_s + 1, 2**31 - 1)
     if "max_delay_s" in options:
         max_delay_s = in_range("max_delay_s", options["max_delay_s"], 0)
     if options.get("expires_s") is not None:
