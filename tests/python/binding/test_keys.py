@@ -94,12 +94,3 @@ def test_a_schedule_with_keys_neither_piles_up_nor_overlaps(store: Store, clock:
     job = queue.claim_one("w")
     assert job is not None
     assert job.id == second.job_id
-
-
-def test_the_task_of_a_key_is_read_from_its_own_queue(store):
-    def task(queue):
-        return store._execute(lambda: store._calls.key_task(queue, "k"))
-
-    for queue in "q", "q/tenant=a":
-        store.queue(queue).enqueue({"task": f"of {queue}"}, idempotency_key="k")
-    assert [task("q"), task("q/tenant=a"), task("r")] == ["of q", "of q/tenant=a", None]

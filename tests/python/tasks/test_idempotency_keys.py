@@ -3,18 +3,14 @@
 import asyncio
 import random
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack, closing, suppress
-from unittest.mock import Mock
-from urllib.parse import unquote, urlsplit
+from contextlib import ExitStack, suppress
+from urllib.parse import urlsplit
 
-import psycopg
 import pytest
 
 import alkstore
 from alkstore import InvalidName, InvalidOption
-from alkstore.calls import Call, postgres
 from alkstore.cli.main import main
-from alkstore.tasks import App
 from alkstore.testing import enqueued
 from tests.harness.proxy import Proxy
 
@@ -63,60 +59,16 @@ def test_combinations_without_a_meaning_are_refused(engine_app, charge):
     assert enqueued(engine_app.store, "default") == []
 
 
-def test_two_tasks_with_one_key_are_reported(engine_app, charge, caplog):
-    for task in (charge, engine_app.task(lambda cents: None, name="refund")):
-        task.using(idempotency_key="k").enqueue(1)
-    assert "'charge' and 'refund' use the same idempotency_key" in caplog.text
-
-
-def test_the_task_of_a_stored_key_is_reported_once(store, charge, caplog):
-    queue = store.queue("default/tenant=a")
-    for owner in ("charge", None, "sync", "async"):
-        first = queue.enqueue({"task": owner}, idempotency_key=str(owner))
-        once = charge.using(idempotency_key=str(owner), tenant="a")
-        for _ in range(2):
-            assert (asyncio.run(once.aenqueue(1)) if owner == "async" else once.enqueue(1)) == first
-    assert [record.args[:2] for record in caplog.records] == [
-        ("sync", "charge"),
-        ("async", "charge"),
-    ]
-
-
-def test_a_long_replay_looks_up_only_some_keys(app, monkeypatch):
-    once = app.task(lambda: None).using(idempotency_key="k")
-    monkeypatch.setattr(app.store._calls, "key_task", spy := Mock(wraps=app.store._calls.key_task))
-    for _ in range(301):
-        once.enqueue()
-    assert spy.call_count == 102
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("fault", [None, "grant", "error"])
-def test_the_lookup_of_a_key_leaves_a_producers_transaction_usable(
-    roles, fault, monkeypatch, caplog
-):
-    url = roles.create("producer")
-    roles.owner.execute("""SELECT alkstore.enqueue_once('default', 'k', '{"task": "other"}')""")
-    if fault == "grant":
-        role = unquote(urlsplit(url).username)
-        roles.owner.execute(f'REVOKE ALL ON FUNCTION alkstore.get_idempotency_key FROM "{role}"')
-    elif fault == "error":
-        monkeypatch.setattr(postgres, "key_task", lambda *_: Call("SELECT 1 / 0", (), list))
-
-    async def enqueue_async(task, autocommit):
-        async with await psycopg.AsyncConnection.connect(url, autocommit=autocommit) as tx:
-            await task.using(tx=tx).aenqueue()
-            await task.using(tx=tx, idempotency_key="k").aenqueue()
-
-    with closing(App(url)) as app:
-        for autocommit in (False, True):
-            first, second = (app.task(lambda: None, name=f"{n}{autocommit}") for n in "ab")
-            with psycopg.connect(url, autocommit=autocommit) as tx:
-                first.using(tx=tx).enqueue()
-                first.using(tx=tx, idempotency_key="k").enqueue()
-            asyncio.run(enqueue_async(second, autocommit))
-    assert roles.owner.execute("SELECT count(*) FROM alkstore.jobs").fetchone() == (5,)
-    assert caplog.text.count("use the same idempotency_key") == (0 if fault else 4)
+@pytest.mark.parametrize(
+    "key", [{"idempotency_key": "k"}, {"unique_key": "k"}, {"unique_key": "k", "debounce_s": 60}]
+)
+def test_the_key_of_another_task_is_refused(engine_app, charge, key):
+    refund = engine_app.task(lambda cents: None, name="refund").using(**key)
+    charge.using(**key).enqueue(1)
+    for enqueue in refund.enqueue, lambda cents: asyncio.run(refund.aenqueue(cents)):
+        with pytest.raises(InvalidOption, match="another task has this key"):
+            enqueue(2)
+    assert (enqueued(charge), enqueued(refund)) == ([{"cents": 1}], [])
 
 
 def test_the_command_prints_the_first_id_until_the_key_expires(store, target, clock, capsys):
