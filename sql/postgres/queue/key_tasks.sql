@@ -11,7 +11,7 @@ AS $$ SELECT CASE WHEN strpos(payload::text COLLATE "C", '"task"') > 0 THEN alks
 
 -- Returns the task of the job that deduplicates `unique_key`, if `payload` has a different one.
 CREATE OR REPLACE FUNCTION alkstore._other_task(queue text, unique_key text, payload json) RETURNS text
-LANGUAGE plpgsql VOLATILE
+LANGUAGE plpgsql STABLE
 SET enable_seqscan = off
 AS $$
 DECLARE
@@ -29,7 +29,7 @@ END $$;
 
 -- Raises AK003 unless `owner` is NULL. Returns NULL, which is the result of a duplicate.
 CREATE OR REPLACE FUNCTION alkstore._refuse_other_task(owner text) RETURNS bigint
-LANGUAGE plpgsql IMMUTABLE STRICT
+LANGUAGE plpgsql STABLE STRICT
 AS $$
 BEGIN
   RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key'

@@ -8,7 +8,7 @@ SELECT plan(3);
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue_once('q', 'k', '{"task": "a"}', idempotency_ttl_s => 5);
 SELECT alkstore.enqueue_once('q/tenant=7', 'k', '0');
-SELECT alkstore.enqueue_once('q', 'k', '{"task": "b"}');
+SELECT alkstore.enqueue_once('q', 'k', '0');
 SELECT alkstore.cancel('q', 1);
 SELECT pg_temp.advance(5);
 SELECT pg_temp.expect($$ SELECT * FROM alkstore.idempotency_keys ORDER BY job_id $$,

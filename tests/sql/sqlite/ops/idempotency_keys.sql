@@ -3,7 +3,7 @@
 -- [key-lookup] a key shows its first job and task until it expires
 INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload, idempotency_ttl_s) VALUES ('q', 'k', '{"task": "a"}', 5);
 INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q/tenant=7', 'k', '0');
-INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'k', '{"task": "b"}');
+INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'k', '0');
 INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1);
 UPDATE test_clock SET now = now + 5;
 SELECT * FROM alkstore_idempotency_keys ORDER BY job_id;
