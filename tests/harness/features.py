@@ -85,10 +85,12 @@ class _Database:
     def start(self, queue: str, payload: str = "1", **options: object) -> dict[str, Any]:
         return self.claim(queue, self.enqueue(queue, payload, **options))
 
-    def add_child(self, queue: str, parent: int, child_queue: str) -> Any:
+    def add_child(self, queue: str, parent: int, child_queue: str, **options: object) -> Any:
         child = self.enqueue(child_queue)
         ids = {"child_ids": f"{{{child}}}"} if self.is_postgres else {"child_id": child}
-        self.call("add_children", queue=queue, job_id=parent, child_queue=child_queue, **ids)
+        self.call(
+            "add_children", queue=queue, job_id=parent, child_queue=child_queue, **ids, **options
+        )
         return child
 
     def backdate(self, name: str, column: str, queue: str) -> None:
@@ -237,7 +239,8 @@ def _history_and_notices(db: _Database) -> None:
 def _batches(db: _Database) -> None:
     parents, children = "used parents", "used children"
     dead = db.enqueue(parents)
-    db.call("fail", **db.claim(children, db.add_child(parents, dead, children)))
+    always = {"always": True} if db.since("0.32.0") else {}  # the batches below do not have it
+    db.call("fail", **db.claim(children, db.add_child(parents, dead, children, **always)))
     db.call("fail", **db.claim(parents, dead))
     nested = db.add_child(parents, db.enqueue(parents), parents)
     acked, failed, cancelled, _ = (db.add_child(parents, nested, children) for _ in range(4))
