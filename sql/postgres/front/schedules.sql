@@ -18,6 +18,20 @@ BEGIN
   END IF;
 END $$;
 
+-- Fires a schedule that is about to leave its shard, which would drop its due runs, or to get another interval. The shard would fire
+-- that one itself, but could not wake the router's workers.
+CREATE OR REPLACE FUNCTION alkstore_front.fire_before_change(name text, spec text, queue text) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF starts_with(spec, '@every') AND EXISTS (
+    SELECT FROM alkstore.schedules s
+    WHERE s.name = fire_before_change.name AND (s.spec <> fire_before_change.spec
+      OR alkstore_front.placed_shard(s.queue, true) IS DISTINCT FROM alkstore_front.placed_shard(fire_before_change.queue, true)))
+  THEN
+    PERFORM FROM alkstore.fire_schedules(name);
+  END IF;
+END $$;
+
 -- Removes a schedule unless it has the given queue, and first fires its due runs. Returns the time up to which it has fired.
 CREATE OR REPLACE FUNCTION alkstore_front.retire_elsewhere(text, text, OUT old_queue text, OUT fired_until timestamptz)
 RETURNS SETOF record LANGUAGE plproxy

@@ -1,6 +1,7 @@
 -- set_schedule creates or replaces a schedule with an interval or a calendar, and with every option of a job.
 --
 -- Changes: the schedule's rows in _schedule, _schedule_detail, _schedule_state and _planned_run.
+--   A change of the timing can also change the tables of fire_schedules.sql.
 -- Locks: the schedule's row in _schedule, even if nothing changes; it waits for a concurrent change or firing.
 
 CREATE OR REPLACE FUNCTION alkstore.set_schedule(
@@ -43,6 +44,7 @@ BEGIN
     content := alkstore._check_payload(job_payload);
   END IF;
   PERFORM alkstore._check_options(NULL, NULL, NULL, NULL, NULL, NULL, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+  PERFORM alkstore._fire_if_retimed(name, spec, start_at, run_times);
   previous := alkstore._save_schedule(
     name, spec, seconds, queue, alkstore._check_payload(payload), priority, max_attempts, expires_s, start_at,
     unique_key COLLATE "C", serial_key);

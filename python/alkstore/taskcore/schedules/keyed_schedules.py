@@ -134,10 +134,6 @@ class KeyedSchedules:
             self.check_replaceable(task.name, stored.declaration)
             if stored.spec == str(task.schedule) and stored.planned_until:
                 after = min(now, stored.planned_until)
-            elif stored.spec != str(task.schedule) and stored.next_run_at <= now:
-                # A new timing can drop the due runs. The lambda returns the call unexecuted.
-                fire: Any = self.store._calls.fire_schedules
-                yield fire(lambda call: call, task.name, None)
         arguments = schedule_arguments(task, after, now)
         to_call = unwrap(self.store.set_schedule)  # returns the call instead of executing it
         call: Call[datetime] = to_call(self.store, **arguments)

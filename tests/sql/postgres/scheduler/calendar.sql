@@ -220,7 +220,7 @@ SELECT pg_temp.set_now(to_timestamp(1000000010));
 SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules()$$, '1|1000000010');
 SELECT pg_temp.set_now(to_timestamp(1000000025));
 SELECT alkstore.schedule('s', '@every 10s', 'q', '1');
-SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules()$$, '2|1000000020');
+SELECT pg_temp.expect($$SELECT job_id, run_at FROM alkstore.jobs WHERE job_id > 1$$, '2|1000000020');
 SELECT pg_temp.set_now(to_timestamp(1000000030));
 SELECT pg_temp.expect($$SELECT job_id, boundary FROM alkstore.fire_schedules()$$, '3|1000000030');
 SELECT pg_temp.expect($$SELECT next_run_at FROM alkstore.schedules$$, '1000000040');

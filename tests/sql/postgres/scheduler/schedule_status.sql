@@ -191,12 +191,11 @@ SELECT alkstore.set_schedule('declared', '0 0 1 * * Europe/Berlin', 'q', '{"peri
 SELECT alkstore.set_schedule('keyed', 'daily at 03:00 UTC', 'q', '{"scheduled_task":1}', ARRAY[to_timestamp(1000000010)],
   job_payload => '{"task":"t","args":[1.0e2]}');
 SELECT alkstore.set_schedule('interval', '@every 1h', 'q', '{"periodic":1}', job_payload => '{"task":"t"}');
-SELECT alkstore.set_schedule('plain', 'monthly', 'q', '{}', ARRAY[to_timestamp(1000000010)],
+SELECT alkstore.set_schedule('plain', 'monthly', 'q', '{}', ARRAY[to_timestamp(1000000010), to_timestamp(1000000020)],
   job_payload => '{"task":"t"}');
 SELECT alkstore.pause_schedule(name) FROM alkstore.schedules;
 SELECT pg_temp.set_now(to_timestamp(1000000015));
 SELECT alkstore.fire_schedules();
-SET LOCAL client_min_messages = error;
 SELECT alkstore.trigger_run('declared', to_timestamp(1000000010));
 SELECT alkstore.trigger_run('keyed', to_timestamp(1000000010));
 SELECT alkstore.trigger_run('declared', to_timestamp(1000000010), '7');

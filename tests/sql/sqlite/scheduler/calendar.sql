@@ -313,8 +313,7 @@ SELECT job_id, boundary FROM alkstore_fired;
 --> 1|1000000010
 UPDATE test_clock SET now = 1000000025;
 INSERT INTO alkstore_schedule(name, spec, queue, payload) VALUES ('s', '@every 10s', 'q', '1');
-INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
-SELECT job_id, boundary FROM alkstore_fired;
+SELECT job_id, run_at FROM alkstore_jobs WHERE job_id > 1;
 --> 2|1000000020
 UPDATE test_clock SET now = 1000000030;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;

@@ -224,7 +224,7 @@ VALUES ('keyed', 'daily at 03:00 UTC', 'q', '{"scheduled_task":1}', '[1000000010
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, job_payload)
 VALUES ('interval', '@every 1h', 'q', '{"periodic":1}', '{"task":"t"}');
 INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times, job_payload)
-VALUES ('plain', 'monthly', 'q', '{}', '[1000000010]', '{"task":"t"}');
+VALUES ('plain', 'monthly', 'q', '{}', '[1000000010, 1000000020]', '{"task":"t"}');
 INSERT INTO alkstore_pause_schedule(name) SELECT name FROM alkstore_schedules;
 UPDATE test_clock SET now = 1000000015;
 INSERT INTO alkstore_fire_schedules DEFAULT VALUES;
