@@ -64,7 +64,7 @@ class Status(Generic[R_co]):
     ended_at: datetime | None
     """When the job succeeded, died or was cancelled."""
     error: str | None
-    """The latest error, even if a later attempt succeeded."""
+    """The first line of the latest error, even if a later attempt succeeded."""
     progress: Any
     """The latest value of `JobHandle.set_progress()`."""
     result: R_co | None

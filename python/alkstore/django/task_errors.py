@@ -39,8 +39,9 @@ def errors_of(stored: StoredJob) -> list[tuple[str, str]]:
         for each in failures
     ]
     # An expiry ends no attempt, and a job can outlast its history.
-    if job and status.error and status.error not in [each.error for each in failures]:
-        texts.append(status.error)
+    latest = job and (job.last_error if job.state == "dead" else job.retry_error)
+    if latest and latest not in [each.error for each in failures]:
+        texts.append(latest)
     deaths = {each.error for each in failures if each.outcome == "dead"}
     if job and job.last_error:  # a last retry sets both errors
         deaths = (deaths | {job.last_error}) - {job.retry_error}

@@ -19,7 +19,7 @@ COMMENT ON TYPE alkstore.job_status IS
 - `attempts`: the latest attempt number.
 - `created_at`, `run_at`: when the job was enqueued and due. `created_at` can be NULL after an ack or cancel.
 - `started_at`, `ended_at`: when the current or final attempt was claimed, and when the job ended.
-- `error`: the latest stored error, even if a later attempt succeeded.
+- `error`: the first line of the latest stored error, even if a later attempt succeeded.
 - `progress`: the value of `set_progress`.
 - `result`, `result_error`: the values of `set_result`, once that attempt has been acked.
 - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: for a parent, its row of `batches`.';
@@ -37,10 +37,11 @@ BEGIN
   -- an index that starts with the queue. The queues are compared because an ID can repeat (core/sequences.sql).
   SELECT
     get_status.job_id, f.queue, f.state, f.attempts, f.created_at, f.run_at, f.started_at, f.ended_at,
-    CASE WHEN f.rank <= 2 THEN f.error ELSE (
+    -- grant_application may make this call, and must not see the traceback that can follow the first line.
+    split_part(CASE WHEN f.rank <= 2 THEN f.error ELSE (
       SELECT a.error FROM alkstore._attempt a
       WHERE a.job_id = get_status.job_id AND a.error IS NOT NULL AND a.queue IS NOT DISTINCT FROM f.queue
-      ORDER BY a.attempt DESC LIMIT 1) END,
+      ORDER BY a.attempt DESC LIMIT 1) END, E'\n', 1),
     s.progress, CASE WHEN f.state = 'succeeded' THEN s.result END, CASE WHEN f.state = 'succeeded' THEN s.result_error END,
     b.state, b.total, b.remaining, b.succeeded, b.dead, b.cancelled
   INTO status

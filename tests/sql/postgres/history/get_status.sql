@@ -1,6 +1,6 @@
 -- The status of one job. Where PostgreSQL returns the state unknown, SQLite returns no row.
 BEGIN;
-SELECT plan(16);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -233,6 +233,21 @@ SELECT pg_temp.expect(
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 2) $$, 'cancelled');
 SELECT pg_temp.expect($$ SELECT state FROM alkstore.get_status('q/tenant=a', 3) $$, 'cancelled');
 SELECT pg_temp.verdict('[get-status] cancel_batch records the parent and its pending children');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_history('q', 60);
+SELECT alkstore.enqueue('q', '1');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.retry('q', 1, 1, error => E'one\nTraceback', delay_s => 0);
+SELECT pg_temp.expect($$ SELECT state, error FROM alkstore.get_status('q', 1) $$, 'waiting|one');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.fail('q', 1, 2, E'two\nTraceback\nFile');
+SELECT pg_temp.expect($$ SELECT state, error FROM alkstore.get_status('q', 1) $$, 'dead|two');
+SELECT alkstore.revive('q', 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) $$, '1');
+SELECT alkstore.ack('q', 1, 3);
+SELECT pg_temp.expect($$ SELECT state, error FROM alkstore.get_status('q', 1) $$, 'succeeded|two');
+SELECT pg_temp.verdict('[get-status] the error is only the first line, whether the job is live, dead or acked');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -267,3 +267,26 @@ SELECT state FROM alkstore_status WHERE queue = 'q/tenant=a' AND job_id = 2;
 --> cancelled
 SELECT state FROM alkstore_status WHERE queue = 'q/tenant=a' AND job_id = 3;
 --> cancelled
+
+-- [get-status] the error is only the first line, whether the job is live, dead or acked
+INSERT INTO alkstore_set_history(queue, keep_s) VALUES ('q', 60);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_retry(queue, job_id, attempt, error, delay_s) VALUES ('q', 1, 1, 'one' || char(10) || 'Traceback', 0);
+SELECT state, error FROM alkstore_status WHERE job_id = 1;
+--> waiting|one
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('q', 1, 2, 'two' || char(10) || 'Traceback' || char(10) || 'File');
+SELECT state, error FROM alkstore_status WHERE job_id = 1;
+--> dead|two
+INSERT INTO alkstore_revive(queue, job_id) VALUES ('q', 1);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
+SELECT job_id FROM alkstore_claimed ORDER BY job_id;
+--> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 3);
+SELECT state, error FROM alkstore_status WHERE job_id = 1;
+--> succeeded|two

@@ -1,0 +1,21 @@
+"""`alkstore wait --json` adds the traceback that a status leaves out, if the role may read it."""
+
+import json
+
+ERROR = "no template\nTraceback (most recent call last):"
+
+
+def error_of(command, job_id):
+    return json.loads(command("wait", str(job_id), "--json")[1])["error"]
+
+
+def test_the_error_of_a_dead_or_acked_job_is_whole(command, store):
+    queue = store.queue("q/tenant=a")
+    job_id = queue.enqueue(1)
+    queue.claim_one("w").fail(ERROR)
+    assert (queue.get_status(job_id).error, error_of(command, job_id)) == ("no template", ERROR)
+    queue.set_history(60)
+    job_id = queue.enqueue(2)
+    queue.claim_one("w").retry(ERROR, delay_s=0)
+    queue.claim_one("w").ack()
+    assert error_of(command, job_id) == ERROR
