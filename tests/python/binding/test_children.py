@@ -16,7 +16,7 @@ def test_a_parent_reads_the_children_that_failed(store: Store) -> None:
     with store.transaction() as tx:
         parent = reports.enqueue("report", tx=tx)
         ids = parts.enqueue_batch(range(3), tx=tx)
-        assert reports.add_children(parent, parts.name, iter(ids), tx=tx) is True
+        assert reports.add_children(parent, parts.name, iter(ids), always=True, tx=tx) is True
     assert reports.get_children(parent) == [Child(job_id, "pièces", None) for job_id in ids]
     assert parts.cancel(ids[2])
     dead, done = parts.claim_batch("w", 2)
@@ -37,7 +37,7 @@ def test_an_async_parent_reads_its_children(installed_target: str) -> None:
             queue = store.queue("q")
             async with store.transaction() as tx:
                 parent, child = await queue.enqueue_batch(["parent", "child"], tx=tx)
-                assert await queue.add_children(parent, "q", [child], tx=tx)
+                assert await queue.add_children(parent, "q", [child], always=True, tx=tx)
             assert await queue.get_progress(parent) == (1, 0, 0)
             assert await queue.cancel(child)
             job = await queue.claim_one("w")

@@ -49,12 +49,12 @@ def dead_ids(queue):
     return sorted(job.id for job in queue.dead_jobs(1000))
 
 
-def add_children(store, queue, parent_id, count, child_queue="parts"):
+def add_children(store, queue, parent_id, count, child_queue="parts", always=False):
     child_ids = store.queue(child_queue).enqueue_batch(range(count))
-    assert store.queue(queue).add_children(parent_id, child_queue, child_ids)
+    assert store.queue(queue).add_children(parent_id, child_queue, child_ids, always=always)
     return child_ids
 
 
-def batch(store, count, queue="reports", child_queue="parts", payload="report"):
+def batch(store, count, queue="reports", child_queue="parts", payload="report", always=False):
     parent_id = store.queue(queue).enqueue(payload)
-    return parent_id, add_children(store, queue, parent_id, count, child_queue)
+    return parent_id, add_children(store, queue, parent_id, count, child_queue, always)

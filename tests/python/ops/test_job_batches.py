@@ -218,8 +218,8 @@ def test_the_live_children_of_a_dead_parent_can_be_cancelled(command, store, tar
 def test_a_bulk_revive_commits_children_before_their_parents(
     command, store, target, monkeypatch, way
 ):
-    batch(store, 2, "q", "q")
-    add_children(store, "q", 2, 2, "q")
+    batch(store, 2, "q", "q", always=True)
+    add_children(store, "q", 2, 2, "q", always=True)
     fail_all(store, "q")
     set_batch_size(monkeypatch, 1)
     results = record_results(monkeypatch, "for_each_job")
@@ -241,7 +241,7 @@ def test_a_bulk_revive_commits_children_before_their_parents(
 def test_a_finished_batch_is_shown_from_the_history(command, store, target, end):
     command("history", "reports", "--keep", "1d")
     reports = store.queue("reports/tenant=a")
-    batch(store, 3, reports.name)
+    batch(store, 3, reports.name, always=True)
     store.queue("parts").claim_one("w").ack()
     fail_all(store, "parts")
     if end == "ack":

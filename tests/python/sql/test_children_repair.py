@@ -15,13 +15,13 @@ from tests.python.helpers.lost_tables import lose
 pytestmark = pytest.mark.slow
 
 
-def create_batch(target: str) -> None:
+def create_batch(target: str, always: bool = True) -> None:
     """Job 1 waits for job 2, and job 3 has been cancelled."""
     alkstore.install(target)
     with alkstore.open(target) as store:
         queue = store.queue("q")
         queue.enqueue_batch([1, 2, 3])
-        assert queue.add_children(1, "q", [2, 3])
+        assert queue.add_children(1, "q", [2, 3], always=always)
         assert queue.cancel(3)
         assert queue.get_progress(1) == (1, 0, 1)
 
@@ -72,6 +72,18 @@ def test_a_batch_survives_the_loss_of_the_counts(engine: str, target: str, table
     create_batch(target)
     lose(engine, target, table, f"__alkstore{table}")
     assert_the_batch_runs(target)
+
+
+def test_a_repair_does_not_let_the_sqlite_parent_of_a_failed_child_run(tmp_path: Path) -> None:
+    target = str(tmp_path / "app.db")
+    create_batch(target, always=False)
+    lose("sqlite", target, "", "__alkstore_batch")
+    with alkstore.open(target) as store:
+        assert [job.id for job in store.queue("q").claim_batch("w", 9) if job.ack()] == [2]
+    lose("sqlite", target, "", "__alkstore_key")
+    with alkstore.open(target) as store:
+        assert store.queue("q").claim_one("w") is None
+        assert store.queue("q").get_job(1).last_error == "job 3 is cancelled"
 
 
 def test_a_cancelled_sqlite_parent_stays_blocked_after_data_loss(tmp_path: Path) -> None:

@@ -190,7 +190,7 @@ def test_a_busy_worker_leaves_nothing_and_finishes_the_parents_of_others(store, 
         parents = store.queue("p" if i % 2 else ACME)
         parent = parents.enqueue(0)
         children = store.queue(ACME).enqueue_batch(["secret"] * 10, serial_key=f"key {i % 7}")
-        parents.add_children(parent, ACME, children)
+        parents.add_children(parent, ACME, children, always=True)
     handlers = {"q": work, "p": finished.append, "alerts": lambda job: None}
     with running(store, handlers, concurrency=8, tenants=True):
         until(lambda: len(started) > 10)

@@ -31,7 +31,8 @@ CALLS = {
     "discard": ("INSERT INTO alkstore_discard(queue, job_id) VALUES ('q', 4) RETURNING 4", [(4,)]),
     "cancel": ("INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 5) RETURNING 5", [(5,)]),
     "add_children": (
-        "INSERT INTO alkstore_add_children VALUES ('q', 1, 'q', 6) RETURNING 6",
+        "INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) "
+        "VALUES ('q', 1, 'q', 6) RETURNING 6",
         [(6,)],
     ),
 }
@@ -46,9 +47,21 @@ def batch(children: int, parent: str = "1") -> Database:
     database = Database()
     database.store(READY, children + 1)
     database.connection.execute(f"""
-        INSERT INTO alkstore_add_children
+        INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
         SELECT 'q', {parent}, 'q', id FROM __alkstore_job_2 WHERE id > 1""")
     return database
+
+
+def test_dead_lettering_a_parent_costs_the_same_with_100_and_with_5000_failed_children() -> None:
+    def cost(children: int) -> object:
+        database = batch(children)
+        database.connection.execute(
+            "INSERT INTO alkstore_cancel(queue, job_id) SELECT 'q', id FROM __alkstore_child"
+        )
+        claim = "INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w')"
+        return database.costs({"claim": (claim, [])})
+
+    assert cost(5000) == cost(100)
 
 
 def test_calls_cost_the_same_with_100_and_with_20000_children() -> None:

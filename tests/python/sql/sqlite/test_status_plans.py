@@ -12,8 +12,8 @@ pytestmark = pytest.mark.slow
 # Six jobs after the ID :id: a parent, its child with a result, and one in each other state.
 GROUP = """
     INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', 0 FROM json_each('[1,2,3,4,5,6]');
-    INSERT INTO alkstore_add_children VALUES ('q', :id + 1, 'q', :id + 2),
-      ('q', :id + 1, 'q', :id + 5);
+    INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
+    VALUES ('q', :id + 1, 'q', :id + 2), ('q', :id + 1, 'q', :id + 5);
     INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', :id + 6);
     INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 4);
     INSERT INTO alkstore_set_result VALUES ('q', :id + 2, 1, '7', NULL);
