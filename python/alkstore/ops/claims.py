@@ -25,7 +25,16 @@ def held_claims(views: Views, worker_id: str | None = None) -> dict[str, dict[st
 
 
 def claims_of(views: Views, worker_id: str) -> dict[str, int]:
-    return held_claims(views, worker_id).get(worker_id, {})
+    """Count what `end_claims` would end, by queue. That includes the claims on cancelled jobs."""
+    claims = held_claims(views, worker_id).get(worker_id, {})
+    if views.can_read("_jobs_by_stand_in"):
+        sql = f"""
+            SELECT queue FROM alkstore._jobs_by_stand_in
+            WHERE worker_id = {views.literal(worker_id)}
+              AND claim_expires_at >= ({views.clock_sql})"""
+        for (queue,) in views.rows(sql, ()):
+            claims[queue] = claims.get(queue, 0) + 1
+    return claims
 
 
 def end_claims(store: Store, worker_id: str, queues: Iterable[str]) -> Iterator[int]:

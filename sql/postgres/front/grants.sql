@@ -80,7 +80,8 @@ BEGIN
       ('claim_next', '{claim, claim_with_capacity, claim_with_key_prefetch}', 'claim_next'),
       ('ack_jobs', '{ack, ack_batch, settle_batch}', 'ack_jobs'),
       ('_jobs_by_retry', '{queue_stats}', '_jobs_by_retry'),
-      ('get_idempotency_key', '{enqueue_once}', 'get_idempotency_key')
+      ('get_idempotency_key', '{enqueue_once}', 'get_idempotency_key'),
+      ('_jobs_by_stand_in', '{jobs}', '_jobs_by_stand_in')
       -- End of generated lines
     ) n (name, held, added) ON had.names && n.held::text[]
     JOIN (

@@ -44,11 +44,14 @@ AS $$
       WHEN EXISTS (SELECT 1 FROM alkstore._schedule c WHERE c.queue = $2) THEN 'a schedule'
       WHEN EXISTS (
         SELECT 1 FROM alkstore._job j WHERE j.queue = $2 AND j.ready
-        UNION ALL SELECT 1 FROM alkstore._job j WHERE j.queue = $2 AND NOT j.ready
+        UNION ALL SELECT 1 FROM alkstore._job j WHERE j.queue = $2 AND NOT j.ready AND (j.id > 0) IS TRUE
         UNION ALL SELECT 1 FROM alkstore._job j WHERE j.queue = $2 AND j.expires_at IS NOT NULL
-        UNION ALL SELECT 1 FROM alkstore._keyed_job k JOIN alkstore._job j ON j.id = k.job_id WHERE k.queue = $2 AND k.serial_key IS NOT NULL
+        UNION ALL SELECT 1 FROM alkstore._keyed_job k JOIN alkstore._job j ON j.id = k.job_id
+        WHERE k.queue = $2 AND k.serial_key IS NOT NULL AND (k.job_id > 0) IS TRUE
         UNION ALL SELECT 1 FROM alkstore._batch b JOIN alkstore._job j ON j.id = b.job_id WHERE b.queue = $2) THEN 'jobs'
       WHEN EXISTS (SELECT 1 FROM alkstore._dead_job d WHERE d.queue = $2 AND d.max_attempts >= 0) THEN 'dead jobs'
+      WHEN EXISTS (SELECT 1 FROM alkstore._jobs_by_stand_in s WHERE s.queue = $2 AND s.claim_expires_at >= (SELECT alkstore._now()))
+        THEN 'a stopping job'
     END AS obstacle,
     (SELECT min(s.queue) FROM alkstore._queue_setting s WHERE s.notice_queue = $2 AND s.queue <> $2) AS sender,
     EXISTS (SELECT 1 FROM alkstore._paused_queue p WHERE p.queue = $2) AS paused,
@@ -114,6 +117,7 @@ BEGIN
       PERFORM alkstore_front.refuse_move(queue, target, format('shard %s holds %s of the tenant', stored.shard, stored.obstacle), concat(
         CASE stored.obstacle
           WHEN 'jobs' THEN 'Stop the tenant''s producers, and let its jobs finish or cancel them.'
+          WHEN 'a stopping job' THEN 'Wait until the handler of the cancelled job has ended, or end its claim with end_claims.'
           WHEN 'dead jobs' THEN 'Discard the dead jobs, or revive them and let them finish.'
           ELSE 'Unschedule the tenant''s schedules, and create them again after the move.'
         END,

@@ -8,7 +8,8 @@ RETURNS SETOF record LANGUAGE plproxy
 AS $$
   CLUSTER 'alkstore'; RUN ON $1;
   SELECT DISTINCT t.queue, t.holds FROM (
-    SELECT queue, 'jobs'::text AS holds FROM alkstore._job
+    SELECT queue, 'jobs'::text AS holds FROM alkstore._job WHERE id > 0
+    UNION ALL SELECT queue, 'a stopping job' FROM alkstore._jobs_by_stand_in WHERE claim_expires_at >= (SELECT alkstore._now())
     UNION ALL SELECT queue, 'dead jobs' FROM alkstore._dead_job
     UNION ALL SELECT queue, 'history' FROM alkstore._attempt
     UNION ALL SELECT queue, 'history' FROM alkstore._status WHERE prune_at IS NOT NULL
@@ -18,7 +19,7 @@ AS $$
     UNION ALL SELECT queue, 'a limit' FROM alkstore.limits WHERE queue <> $2 || '/tenant='
     UNION ALL SELECT queue, 'a pause' FROM alkstore._paused_queue WHERE queue <> $2 || '/tenant=__alkstore_notices'
     UNION ALL SELECT queue, 'settings' FROM alkstore._queue_setting WHERE queue <> $2 || '/tenant=__alkstore_notices') t
-  WHERE t.queue >= $2 || '/tenant=' AND t.queue < $2 || '/tenant>' OR t.queue = $2 AND t.holds IN ('jobs', 'dead jobs', 'history');
+  WHERE t.queue >= $2 || '/tenant=' AND t.queue < $2 || '/tenant>' OR t.queue = $2 AND t.holds IN ('jobs', 'a stopping job', 'dead jobs', 'history');
 $$;
 
 -- What every shard must agree on, for the base queue and its tenant for notices.

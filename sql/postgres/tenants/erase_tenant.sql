@@ -9,6 +9,7 @@
 -- Approach: the steps read all job tables together in ID order, and save their position (purge_history.sql). A job keeps its ID when
 --   it is acked, dies or is revived, so one snapshot shows whether a range of IDs is clean. The order also puts a parent before its
 --   children, and a job before the notice of its death. Only the jobs of a serial_key go newest first; see _erase_serial.
+--   Stand-ins (queue/stand_ins.sql) have negative IDs, and go after the scan, when no job is left that a cancel could turn into one.
 -- Bound: a step deletes n records, and reads a window of 20 * max(n, 100) rows of each job table. The schedules are read in full in
 --   the first and last windows, and the tables of _erase_settings after the last.
 
@@ -32,7 +33,7 @@ BEGIN
   RETURN QUERY
   SELECT r.id, r.kind, r.queue
   FROM (
-    SELECT j.id, 'live'::text AS kind, j.queue, j.payload, j.notice FROM alkstore._job j
+    SELECT j.id, 'live'::text AS kind, j.queue, j.payload, j.notice FROM alkstore._job j WHERE (j.id > 0) IS TRUE
     UNION ALL SELECT d.id, 'dead'::text, d.queue, d.payload, d.notice FROM alkstore._dead_job d
     UNION ALL SELECT a.job_id, 'attempt'::text, a.queue, a.payload, true FROM alkstore._attempt a
     UNION ALL SELECT b.job_id, 'batch'::text, b.queue, NULL::json, false FROM alkstore._ended_batch b
@@ -104,7 +105,7 @@ BEGIN
     ids := ids || ARRAY(
       SELECT l.job_id FROM generate_series(0, 2) t (turn), LATERAL (
         SELECT k.job_id FROM alkstore._keyed_job k
-        WHERE k.queue = line.queue AND k.serial_key = line.serial_key AND k.turn BETWEEN t.turn AND t.turn
+        WHERE k.queue = line.queue AND k.serial_key = line.serial_key AND k.turn BETWEEN t.turn AND t.turn AND (k.job_id > 0) IS TRUE
         ORDER BY k.turn DESC, k.job_id DESC
         LIMIT n - cardinality(ids)) l
       ORDER BY l.job_id DESC
@@ -344,6 +345,21 @@ BEGIN
   RETURN NOT EXISTS (SELECT FROM alkstore._idempotency_key k WHERE k.suffix = _erase_keys.suffix);
 END $$;
 
+-- Deletes up to `width` of the tenant's stand-ins. Returns true if none is left.
+CREATE OR REPLACE FUNCTION alkstore._erase_stand_ins(suffix text, width bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  ids bigint[] := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id < 0 AND alkstore._is_of_tenant(j.queue, suffix));
+  locked bigint[];
+BEGIN
+  IF ids = '{}' THEN
+    RETURN true;
+  END IF;
+  locked := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) LIMIT width FOR UPDATE SKIP LOCKED);
+  RETURN alkstore._erase_jobs(locked, '{}', alkstore._lock_keyed(locked), width, 0) = cardinality(ids);
+END $$;
+
 CREATE OR REPLACE FUNCTION alkstore.erase_tenant(tenant text, n bigint DEFAULT 1000, OUT deleted bigint, OUT done boolean)
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 -- cancel_batch explains these settings.
@@ -395,7 +411,7 @@ BEGIN
       IF edge IS NOT NULL THEN
         scan.passed := last_id;
       ELSIF jobs.remaining IS NULL AND deleted < n THEN
-        IF alkstore._erase_keys(suffix, width) THEN
+        IF alkstore._erase_stand_ins(suffix, width) AND alkstore._erase_keys(suffix, width) THEN
           settings := alkstore._erase_settings(suffix, n - deleted, width);
           deleted := deleted + settings.deleted;
           done := settings.done;

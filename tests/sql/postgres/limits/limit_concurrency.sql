@@ -83,8 +83,9 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY
 SELECT pg_temp.expect_effect($$ alkstore.cancel('q', 2) $$, 'true, changed');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY job_id $$);
 SELECT pg_temp.expect_effect($$ alkstore.cancel('q', 1) $$, 'true, changed');
+SELECT alkstore.ack('q', 1, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY job_id $$, '3');
-SELECT pg_temp.verdict('[limit-concurrency] cancel frees the slot of a claimed job, and none for a pending job');
+SELECT pg_temp.verdict('[limit-concurrency] a cancelled job frees its slot after its worker has reported, and a pending one frees none');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1', expires_s => 5);
@@ -94,8 +95,9 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY
 SELECT pg_temp.advance(6);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY job_id $$);
 SELECT alkstore.sweep_expired('q');
+SELECT alkstore.ack('q', 1, 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('q', 'w', 9) ORDER BY job_id $$, '2');
-SELECT pg_temp.verdict('[limit-concurrency] an expired job keeps its slot until it is swept');
+SELECT pg_temp.verdict('[limit-concurrency] an expired job keeps its slot until it is swept and its worker has reported');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '1') FROM generate_series(1, 3);

@@ -124,7 +124,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 3
 
--- [limit-concurrency] cancel frees the slot of a claimed job, and none for a pending job
+-- [limit-concurrency] a cancelled job frees its slot after its worker has reported, and a pending one frees none
 WITH RECURSIVE number(n) AS (VALUES (1) UNION ALL SELECT n + 1 FROM number WHERE n < 4)
 INSERT INTO alkstore_enqueue(queue, payload) SELECT 'q', '1' FROM number;
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
@@ -138,11 +138,12 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
 INSERT INTO alkstore_cancel(queue, job_id) VALUES ('q', 1) RETURNING job_id;
 --> 1
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 3
 
--- [limit-concurrency] an expired job keeps its slot until it is swept
+-- [limit-concurrency] an expired job keeps its slot until it is swept and its worker has reported
 INSERT INTO alkstore_enqueue(queue, payload, expires_s) VALUES ('q', '1', 5);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '1');
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
@@ -154,6 +155,7 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
 INSERT INTO alkstore_sweep_expired(queue) VALUES ('q');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('q', 1, 1);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 2
