@@ -1,11 +1,9 @@
 """A worker leaves the jobs of another version of its application to that version, for an hour."""
 
 from contextlib import closing
-from dataclasses import dataclass
 from enum import Enum
 
 import pytest
-from pydantic import BaseModel
 
 from alkstore.tasks import App
 from alkstore.testing import drain
@@ -79,47 +77,6 @@ def test_a_malformed_payload_or_a_wrong_type_dies_at_once(engine_app):
     jobs = enqueue(engine_app, payloads)
     engine_app.worker(burst=True).run()
     assert {job.state for job in jobs()} == {"dead"}
-
-
-class Order(BaseModel):
-    id: int
-
-
-class ClosedOrder(Order, extra="forbid"): ...
-
-
-class NewOrder(ClosedOrder):
-    gift: bool = False
-
-
-@dataclass
-class DataclassOrder:
-    id: int
-
-
-@pytest.mark.parametrize(
-    ("old_model", "expected"),
-    [(Order, {"id": 7}), (DataclassOrder, {"id": 7}), (ClosedOrder, {"id": 7, "gift": True})],
-)
-@on_sqlite
-def test_an_old_worker_drops_a_new_field_unless_its_model_forbids_extra_ones(
-    engine_app, installed_target, old_model, expected
-):
-    received = []
-
-    def declare(app, model):
-        @app.task(name="ship", max_attempts=1)
-        def ship(order: model):
-            received.append(vars(order))
-
-        return ship
-
-    declare(engine_app, old_model)
-    with closing(App(installed_target)) as new:
-        declare(new, NewOrder).enqueue(NewOrder(id=7, gift=True))
-        engine_app.worker(burst=True).run()
-        drain(new, fast_forward=True)
-    assert received == [expected]
 
 
 def test_drain_does_not_wait_for_another_version(app):

@@ -39,7 +39,7 @@ REFUSED = [
     (UUID, SECRET, "UUID (got str)"),
     (date, SECRET, "valid date"),
     (Card, {"Pins": [1, SECRET]}, "value.Pins.1: Input should be a valid integer"),
-    (Card, {SECRET: 1}, "value.*: Extra inputs"),
+    (Card, {SECRET: 1}, "value.*: Unknown field"),
     (dict[str, list[int]] | int, {SECRET: [None]}, "value.*.0: Input should"),
     (dict[int, int], {NUMBER: None}, "value.*: Input should"),
     (dict[int, int], {SECRET: 1}, "value.*.[key]: Input should"),

@@ -12,7 +12,7 @@ from typing import Any
 
 from ...calls.arguments import short_repr, sized_name, split_tenant
 from ...calls.chunks import pause_after
-from ...calls.reserved import ARGS_KEY, KWARGS_KEY, TASK_KEY
+from ...calls.reserved import ARGS_KEY, HINTS_KEY, KWARGS_KEY, TASK_KEY
 from ...errors import InvalidOption, InvalidPayload
 from ..declarations import queue_of
 from ..enqueue.producer import PreparedCall, Producer
@@ -95,7 +95,9 @@ class ScheduleRepair:
                 for name, value in call._changes.items()
                 if name != "tx" and (name, str(value)) != ("tenant", schedule.tenant)
             )
-            payload |= {key: call._payload[key] for key in (ARGS_KEY, KWARGS_KEY)}
+            payload.pop(HINTS_KEY, None)  # they describe the old arguments
+            keys = (ARGS_KEY, KWARGS_KEY, HINTS_KEY)
+            payload |= {key: call._payload[key] for key in keys if key in call._payload}
         if refusal := task._refusal(payload):
             raise InvalidPayload(
                 f"invalid_payload: cannot repair schedule {schedule.name!r}: {refusal}. Pass a "
