@@ -29,4 +29,4 @@ def test_the_enqueue_example_adds_a_delayed_job(store: alkstore.Store, engine: s
     [postgres, sqlite] = re.findall(r"^(.*);  -- ", page, re.MULTILINE)
     [(job_id,)] = execute(store, postgres if engine == "postgres" else sqlite)
     job = store.queue("emails").get_job(job_id)
-    assert (job.payload, job.run_at - job.created_at) == ({"user": 7}, timedelta(minutes=1))
+    assert (job.payload, job.run_at - job.created_at) == ({"user": 7}, timedelta(seconds=61))

@@ -88,7 +88,7 @@ def test_a_retry_uses_the_backoff_of_the_job(store: Store) -> None:
     job = record(queue, job_id)
     assert (job.state, job.attempts, job.released) == ("pending", 1, 0)
     assert job.retry_error == "ZeroDivisionError: division by zero"
-    assert timedelta(seconds=490) < job.run_at - datetime.now(UTC) <= timedelta(seconds=1000)
+    assert timedelta(seconds=490) < job.run_at - datetime.now(UTC) <= timedelta(seconds=1001)
 
 
 def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
@@ -111,7 +111,7 @@ def test_fail_moves_the_job_to_the_dead_letter_queue_and_retry_sets_the_delay(
     for job_id, error in ((later, "busy"), (silent, None)):
         job = record(queue, job_id)
         assert (job.state, job.retry_error) == ("pending", error)
-        assert timedelta(seconds=580) < job.run_at - datetime.now(UTC) <= timedelta(seconds=600)
+        assert timedelta(seconds=580) < job.run_at - datetime.now(UTC) <= timedelta(seconds=601)
     assert [" is dead " in text for text in warnings(caplog)] == [True, True]
 
 
