@@ -9,6 +9,7 @@ from typing import Any
 import pytest
 import sentry_sdk
 from opentelemetry import trace
+from opentelemetry.propagators.composite import CompositePropagator
 from opentelemetry.sdk.trace import TracerProvider
 from opentelemetry.sdk.trace.export import SimpleSpanProcessor
 from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanExporter
@@ -69,6 +70,15 @@ def test_tasks_run_without_a_configured_sdk_or_trace_headers(page: ModuleType) -
     page.app.task(lambda: None, name="welcome").enqueue()
     page.app.store.queue("default").enqueue({"task": "welcome"})
     assert drain(page.app) == 2
+
+
+def test_tasks_run_without_a_propagator(page: ModuleType, monkeypatch: pytest.MonkeyPatch) -> None:
+    """OTEL_PROPAGATORS=none, which OpenTelemetry reads at import, makes this propagator."""
+    monkeypatch.setattr(
+        "opentelemetry.propagate.get_global_textmap", lambda: CompositePropagator([])
+    )
+    page.app.task(lambda: None, name="welcome").enqueue()
+    assert drain(page.app) == 1
 
 
 @pytest.mark.parametrize("function", [send, send_async])

@@ -179,6 +179,13 @@ def test_an_exporter_that_is_never_scraped(tmp_path):
     assert_alerts(tmp_path, [], {1: [], 2: ["ExporterDown"]})
 
 
+def test_a_failed_query_of_sql_exporter_alerts_although_the_scrape_succeeds(tmp_path):
+    failed = 'scrape_errors_total{collector="alkstore"} 1'
+    healthy = 'alkstore_findings{severity="notice",finding="none"} 0'
+    scrapes = [healthy] * 3 + [failed] * 4 + [f"{failed}\n{healthy}"] * 4
+    assert_alerts(tmp_path, scrapes, {2: [], 5: ["ExporterDown"], 10: []})
+
+
 def test_failing_jobs_alert_unless_they_soon_recover(store, scrape, tmp_path):
     healthy = scrape()
     store.queue("q").enqueue_batch(range(50))

@@ -120,6 +120,12 @@ def test_a_frequent_expression_keeps_its_pace_from_any_start(zone, day):
         assert latest_run(cron, start - 999 * step, start + step / 2) == start
 
 
+def test_a_step_does_not_extend_a_range_of_one_value():
+    """`make test-oldest-libraries` fails here with cronsim 2.8."""
+    runs = runs_after(Cron("5-5/10 0 * * *", "UTC"), datetime(2030, 1, 1, tzinfo=UTC))
+    assert [(run.day, run.minute) for run in islice(runs, 2)] == [(1, 5), (2, 5)]
+
+
 def test_the_runs_of_a_rare_expression_end_within_the_range_of_the_database():
     runs = list(runs_after(Cron("0 0 * 2 MON#5"), datetime(8900, 1, 1, tzinfo=UTC)))
     assert 0 < len(runs) < 5
