@@ -41,7 +41,7 @@ def apply(store: Store, call: str, names: Sequence[str]) -> Iterator[str]:
     argument, _ = _CALLS[call]
     for start in range(0, len(names), _PER_TRANSACTION):
         started_at, changed = time.monotonic(), []
-        with store.transaction() as tx:
+        with store._transaction() as tx:
             for name in names[start : start + _PER_TRANSACTION]:
                 statement = store._calls.boolean(call, **{argument: name})
                 if store._execute(partial(statement.within, tx)):

@@ -4,8 +4,10 @@ from __future__ import annotations
 
 import asyncio
 import logging
+import sqlite3
 import threading
 import time
+from contextlib import closing
 from functools import partial, wraps
 from typing import Any, cast
 
@@ -237,11 +239,9 @@ def test_a_failed_release_is_logged_and_leaves_the_lock_to_expire(
     sqlite_path: Any, caplog: pytest.LogCaptureFixture
 ) -> None:
     path = str(sqlite_path)
-    with alkstore.open(path, busy_timeout_s=0) as store, alkstore.open(path) as other:
-        with other.transaction() as tx:
-            tx.connection.execute("COMMIT")
-            with store.lock("l", 60):
-                tx.connection.execute("BEGIN IMMEDIATE")
+    with alkstore.open(path, busy_timeout_s=0) as store:
+        with closing(sqlite3.connect(path)) as other, store.lock("l", 60):
+            other.execute("BEGIN IMMEDIATE")
         assert [record.levelno for record in caplog.records] == [logging.WARNING]
         assert "could not release the lock" in caplog.messages[0]
         assert store.acquire_lock("l", "other", 60) is False
@@ -276,6 +276,14 @@ def test_a_sync_lock_refuses_to_decorate_code_that_runs_after_the_call(store: St
             for decorated in (each, partial(each, 1)):
                 with pytest.raises(TypeError, match=r"released before .*: take it in a `with`"):
                     store.lock("l", 60)(decorated)
+
+
+@on_sqlite
+def test_a_sync_lock_refuses_a_call_that_returns_a_coroutine(store: Store, engine: str) -> None:
+    locked = store.lock("l", 60)(lambda: coroutine())
+    with pytest.raises(TypeError, match=r"released before .*: take it in a `with`"):
+        locked()
+    assert owners(store, engine) == []
 
 
 @on_sqlite

@@ -1,4 +1,4 @@
-"""A system check warns if django-dbbackup would leave out the jobs, and its hint is the cure."""
+"""A system check fails if django-dbbackup would leave out the jobs, and its hint is the cure."""
 
 import re
 import sys
@@ -31,7 +31,7 @@ from django.test import override_settings
 def hints(engine, **settings):
     connection.settings_dict["ENGINE"] = engine
     with override_settings(**settings):
-        return [each.hint for each in run_checks(tags=["alkstore"]) if each.id == "alkstore.W019"]
+        return [each.hint for each in run_checks(tags=["alkstore"]) if each.id == "alkstore.E019"]
 
 for engine, connector in CONNECTOR_MAPPING.items():
     if ".sqlite." in connector or ".postgresql." in connector:
@@ -40,6 +40,7 @@ connector = CONNECTOR_MAPPING["django.db.backends.postgresql"]
 assert connector in hints("shop.database")[0]
 assert hints("shop.database", DBBACKUP_CONNECTORS={"other": {"CONNECTOR": connector}})
 assert not hints("shop.database", DBBACKUP_CONNECTORS={"default": {"CONNECTOR": connector}})
+assert not hints("shop.database", DBBACKUP_DATABASES=["other"])
 assert not hints("shop.database", INSTALLED_APPS=["alkstore.django"])
 """
 
@@ -54,17 +55,15 @@ def manage(settings, *arguments):
     return output([sys.executable, "-m", "django", *arguments, "--settings=settings"])
 
 
-def test_the_setting_in_the_warning_makes_a_backup_restore_the_jobs():
+def test_the_setting_in_the_error_makes_a_backup_restore_the_jobs():
     with alkstore.open("app.db") as store:
         store.queue("emails").enqueue("renewal")
-    warning = manage("", "dbbackup")
-    assert "alkstore.W019" in warning
-    for file in Path("backups").iterdir():
-        assert b"renewal" not in file.read_bytes()
-        file.unlink()
+    with pytest.raises(AssertionError, match=r"alkstore\.E019") as refusal:
+        manage("", "dbbackup")
+    assert not Path("backups").exists()
 
-    [setting] = re.findall(r"DBBACKUP_CONNECTOR_MAPPING = \{.*\}", warning)
-    assert "alkstore.W019" not in manage(setting, "dbbackup")
+    setting = re.findall(r"DBBACKUP_CONNECTOR_MAPPING = \{.*?\}", str(refusal.value))[0]
+    manage(setting, "dbbackup")
     with alkstore.open("app.db") as store:
         assert store.queue("emails").claim_one("worker").ack()
     manage(setting, "dbrestore", "--noinput")
@@ -72,6 +71,6 @@ def test_the_setting_in_the_warning_makes_a_backup_restore_the_jobs():
         assert enqueued(store, "emails") == ["renewal"]
 
 
-def test_only_an_engine_without_a_connector_gets_the_warning():
+def test_only_an_engine_without_a_connector_gets_the_error():
     postgres = "DATABASES['default']['ENGINE'] = 'django.db.backends.postgresql'"
     manage(postgres, "shell", "-c", COMPARISON)

@@ -13,7 +13,7 @@ pytestmark = pytest.mark.slow
 
 PROGRAM = "\n\n".join(blocks(read("guides/flask", "python"), "python"))
 WORKER = ("-m", "alkstore", "worker", "shop:tasks", "--burst")
-WARNING = "a Flask application context is already active"
+REFUSAL = "a Flask application context is already active"
 STATES = "with web.app_context(): print(sorted((o.id, o.state) for o in db.session.query(Order)))"
 
 
@@ -24,11 +24,11 @@ def python(engine, target, tmp_path, monkeypatch):
         "FLASK_SQLALCHEMY_DATABASE_URI", "sqlite:///shop.db" if engine == "sqlite" else url
     )
 
-    def run(*arguments, program=PROGRAM):
+    def run(*arguments, program=PROGRAM, status=0):
         (tmp_path / "shop.py").write_text(program)
         command = [sys.executable, "-B", *arguments]
         done = subprocess.run(command, cwd=tmp_path, capture_output=True, text=True, timeout=120)
-        assert done.returncode == 0, done.stderr
+        assert done.returncode == status, done.stderr
         return done.stdout + done.stderr
 
     run("-m", "flask", "--app", "shop", "create-tables")
@@ -45,13 +45,28 @@ def test_the_next_job_does_not_commit_the_rows_of_a_failed_one(python):
     python("-c", "from shop import web\nfor n in 1, 2: web.test_client().post(f'/orders/{n}')")
     fails = "\n    if id == 1:\n        db.session.add(Order(id=9))\n        raise alkstore.Fail()"
     program = PROGRAM.replace('.state = "confirmed"', '.state = "confirmed"' + fails)
-    assert WARNING not in python(*WORKER, program=program)
+    python(*WORKER, program=program)
     assert python("-c", f"from shop import *\n{STATES}") == "[(1, 'failed'), (2, 'confirmed')]\n"
 
 
 @on_sqlite
 @pytest.mark.parametrize("line", ["web.app_context().push()", "tasks.lifespan(web.app_context)"])
-def test_a_shared_context_is_reported_once(python, line):
+def test_a_worker_with_a_shared_context_refuses_to_start(python, line):
+    python("-c", "import shop; shop.confirm.enqueue(1)")
     for options in (), ("--processes", "1"):
-        python("-c", "import shop\nfor n in 1, 2: shop.confirm.enqueue(n)")
-        assert python(*WORKER, *options, program=f"{PROGRAM}\n{line}").count(WARNING) == 1
+        assert REFUSAL in python(*WORKER, *options, program=f"{PROGRAM}\n{line}", status=1)
+    job = "import shop; print(shop.tasks.store.queue('default').get_job(1).attempts)"
+    assert python("-c", job) == "0\n"
+
+
+@on_sqlite
+def test_a_flask_command_starts_a_worker_outside_its_context(python):
+    command = """
+@web.cli.command()
+def work():
+    import contextvars
+    contextvars.Context().run(tasks.worker(burst=True).run)
+"""
+    python("-c", "from shop import web; web.test_client().post('/orders/1')")
+    python("-m", "flask", "--app", "shop", "work", program=PROGRAM + command)
+    assert python("-c", f"from shop import *\n{STATES}") == "[(1, 'confirmed')]\n"

@@ -1,6 +1,5 @@
 """The alias, `store.transaction()` and `flush`."""
 
-import json
 import sqlite3
 from contextlib import closing, suppress
 from io import StringIO
@@ -18,7 +17,7 @@ from alkstore import AlkstoreError, TransactionAborted, Unavailable
 from alkstore.django import store
 from alkstore.django.database import alias, fresh_connections, target
 from alkstore.taskcore.schedules.calendars import Daily
-from alkstore.taskcore.schedules.periodic import register, run_timer_job, stored_schedules
+from alkstore.taskcore.schedules.periodic import register, stored_schedules
 from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
 from alkstore.testing import enqueued
 
@@ -93,13 +92,8 @@ class TransactionCases:
         register(store, "app", [task], ["q"])
         assert contents() == ([], [])
         assert stored_schedules(store)[1]["app:report"].runs_ahead > 64
-        with connection.cursor() as cursor:
-            view = "alkstore_schedules" if connection.vendor == "sqlite" else "alkstore.schedules"
-            cursor.execute(f"SELECT CAST(payload AS text) FROM {view}")
-            queue.enqueue(json.loads(cursor.fetchone()[0]))
-        run_timer_job(queue.claim_one("w"))
         assert store.trigger_schedule("app:report").queue == "q"
-        assert [job["due"] for job in contents()[1]] == [1, 1]
+        assert [job["due"] for job in contents()[1]] == [1]
 
 
 class InsideATransaction(TransactionCases, TestCase):

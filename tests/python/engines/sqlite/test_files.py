@@ -38,7 +38,7 @@ def logged_about(file, caplog):
 # -- containers -----------------------------------------------------------------------------------
 
 
-def in_container(folder, mounts, program):
+def in_container(folder, mounts, program, status=0):
     """Run a program with mounts of its own, and return what it wrote to stderr."""
     unshare = ["unshare", "--map-root-user", "--mount", "sh", "-ec"]
     options = {"cwd": folder, "capture_output": True, "text": True, "timeout": 120}
@@ -46,7 +46,7 @@ def in_container(folder, mounts, program):
         pytest.skip("needs unshare, and permission to mount in a user namespace")
     script = f'{mounts}\nexec "$0" -B -c "$1"'
     done = subprocess.run([*unshare, script, sys.executable, program], **options)
-    assert done.returncode == 0, done.stderr
+    assert done.returncode == status, done.stderr
     return done.stderr
 
 
@@ -58,21 +58,20 @@ settings.configure(DATABASES={"default": database})
 django.setup()
 from alkstore.django import store
 store.queue("q").enqueue(1)
-store.queue("q").enqueue(2)
 """
 PROGRAMS = {
-    "store": "import alkstore\nfor _ in range(2): alkstore.open('link.db').close()",
-    "command": "from alkstore.cli import main\nmain(['stats', '--url', 'link.db'])",
+    "store": "import alkstore\nalkstore.open('link.db').close()",
+    "command": "from alkstore.cli import main\nexit(main(['stats', '--url', 'link.db']))",
     "django": DJANGO,
 }
 
 
 @pytest.mark.parametrize("program", PROGRAMS)
-def test_a_file_that_is_a_mount_point_is_reported_once(file, tmp_path, program):
+def test_a_file_that_is_a_mount_point_is_refused(file, tmp_path, program):
     (tmp_path / "my app.db").touch()
     (tmp_path / "link.db").symlink_to("my app.db")
-    log = in_container(tmp_path, "mount --bind jobs.db 'my app.db'", PROGRAMS[program])
-    assert log.count("my app.db is mounted as a single file") == 1
+    log = in_container(tmp_path, "mount --bind jobs.db 'my app.db'", PROGRAMS[program], status=1)
+    assert "my app.db is mounted as a single file" in log
     assert "mount its directory" in log
 
 
@@ -234,12 +233,23 @@ def test_a_tx_on_another_file_is_refused_with_both_paths(enqueue_on, file, tmp_p
         assert rows(connection, "SELECT name FROM sqlite_schema") == []
 
 
-def test_a_tx_on_another_installation_works_with_one_warning(enqueue_on, file, tmp_path, caplog):
+def test_a_tx_on_another_installation_is_refused_also_after_a_right_one(enqueue_on, file, tmp_path):
     other = shutil.copyfile(file, tmp_path / "other.db")
-    enqueue_on(other, other)
-    assert queued(other) == ["1", "1"]
-    [warning] = logged_about(file, caplog)
-    assert str(other) in warning
+    for paths in ([other], [file, other]):
+        with pytest.raises(InvalidOption, match=r"tx is connected to .*other\.db"):
+            enqueue_on(*paths)
+    assert (queued(file), queued(other)) == (["1"], [])
+
+
+def test_the_sessions_of_one_engine_are_compared_once(file):
+    engine = sqlalchemy.create_engine(f"sqlite:///{file}", poolclass=sqlalchemy.NullPool)
+    statements = []
+    sqlalchemy.event.listen(engine, "before_cursor_execute", lambda *a: statements.append(a[2]))
+    with alkstore.open(file) as store:
+        for _ in range(3):
+            with Session(engine) as tx, tx.begin():
+                store.queue("q").enqueue(1, tx=tx)
+    assert [each.split()[0] for each in statements] == ["PRAGMA", "INSERT", "INSERT", "INSERT"]
 
 
 def test_a_tx_may_reach_the_file_by_a_link_or_attach_it(file, tmp_path, caplog):
