@@ -42,6 +42,7 @@ class BatchSteps(ClaimSteps):
             request = max(1, requests.highest + rng.choice((1, 1, 1, 1, 1, 2, 2**32, 0, -1)))
         arguments = (rng.choice(("w1", "w2")), n, capacity, idle, instance, request)
         self.avoid_own_notices(queue)
+        self.avoid_unspecified_deaths(queue, n if capacity is None else 0)
         self.avoid_seeming_backlog(queue)
         call = "claim_with_key_prefetch" if prefetch_keys else "claim_with_capacity"
         self.log_step(f"{call} {arguments} of {queue}")

@@ -47,18 +47,26 @@ class ChildSteps(AdminSteps, ClaimSteps):
                 id = rng.choice([0, *self.ids])
             case 3 | 4:
                 ids.append(rng.choice([None, id, 0, *self.ids]))
-        self.log_step(f"add the children {ids} in {child_queue} to {id} in {queue}")
+            case 5:
+                ids = []
+        self.add_to_batch(queue, id, child_queue, ids, always=rng.random() < 0.35)
+
+    def add_to_batch(
+        self, queue: str, id: int, child_queue: str, ids: list[int | None], *, always: bool
+    ) -> None:
+        self.log_step(f"add the children {ids} in {child_queue} to {id} in {queue}, {always=}")
         self.uses_children = True
         if (job := self.model.live.get(id)) and not job.immediate and job.run_at <= self.model.now:
             # If the clock went back to before run_at, only PostgreSQL might delay the parent again.
             self.earliest_now = max(self.earliest_now, job.run_at)
         self.assert_same_outcome(
-            lambda: self.model.add_children(queue, id, child_queue, ids),
+            lambda: self.model.add_children(queue, id, child_queue, ids, always),
             lambda driver: driver.add_children(
                 queue,
                 self.engine_id(driver, id),
                 child_queue,
                 [None if child is None else self.engine_id(driver, child) for child in ids],
+                always,
             ),
         )
 
@@ -88,6 +96,27 @@ class ChildSteps(AdminSteps, ClaimSteps):
                 else:
                     self.cancel_job(queue, id)
         self.claim(rng, parent.queue)
+
+    def fail_child(self, rng: Random) -> None:
+        """Fail or cancel the children of a waiting parent, and then claim from its queue."""
+        if not (parents := [job for job in self.model.live.values() if job.waits_for_children]):
+            return
+        parent = rng.choice(parents)
+        for child in self.model.live_children(parent):
+            self.claim(rng, child.queue)
+            if self.model.held(*child.claim):
+                self.fail(rng, child.claim)
+                self.cancel_unordered(self.map_notices())
+            else:
+                self.cancel_job(child.queue, child.id)
+        if rng.random() < 0.7:
+            self.claim(rng, parent.queue)
+
+    def run_anyway(self, rng: Random) -> None:
+        if parents := [job for job in self.model.dead.values() if job.is_parent]:
+            parent = rng.choice(parents)
+            self.change_dead_job("revive", parent.queue, parent.id)
+            self.add_to_batch(parent.queue, parent.id, parent.queue, [], always=True)
 
     def fail_and_revive(self, rng: Random) -> None:
         """Fail a batch's children and perhaps its parent, and revive some of them in any order."""

@@ -17,6 +17,7 @@ class ClaimSteps(MachineBase):
         worker = rng.choice(("w1", "w2"))
         n = rng.choice((None, 1, 1, 2, 2, 3, 9, 2**63 - 1, 0, -1))
         self.avoid_own_notices(queue)
+        self.avoid_unspecified_deaths(queue, n)
         self.avoid_seeming_backlog(queue)
         self.log_step(f"claim {n} of {queue} by {worker}")
         results = [
@@ -40,6 +41,9 @@ class ClaimSteps(MachineBase):
             queue, id, _ = rng.choice(jobs).claim
         if self.model.must_inherit(queue) and any(j.id == id and j.blocked for j in jobs):
             return  # Only PostgreSQL might inherit the limits; see avoid_seeming_backlog.
+        self.claim_by_id(queue, id)
+
+    def claim_by_id(self, queue: str, id: int) -> None:
         self.log_step(f"claim job {id} of {queue}")
         taken = self.model.claim_job(queue, id, "w1")
         self.assert_agree(
@@ -49,6 +53,7 @@ class ClaimSteps(MachineBase):
             ),
         )
         self.claims += [job.claim for job in taken]
+        self.cancel_unordered(self.map_notices())
 
     def recover_claims(self, rng: Random) -> None:
         self.end_claims(rng, [self.choose_handle(rng)[1] for _ in range(rng.choice((0, 1, 3)))])
@@ -59,7 +64,7 @@ class ClaimSteps(MachineBase):
         # Only a call with a job ID is sure to find a claim that the clock has made valid again.
         by_id = rng.random() < 0.3 or any(
             self.model.now <= (job.claim_expires_at or 0) < self.latest_now
-            for job in self.model.live.values()
+            for job in (*self.model.live.values(), *self.model.stand_ins.values())
         )
         number = rng.choice((attempt, None))
         verb = "end" if except_ids is None else f"except for {except_ids}, recover"
@@ -78,10 +83,36 @@ class ClaimSteps(MachineBase):
 
     def avoid_own_notices(self, queue: str) -> None:
         """Keep a claim from adding a notice to its own queue, which it may or may not return."""
-        if self.model.notice_queue(queue) == queue and any(
-            job.exhausted(self.model.now) for job in self.model.queued(queue)
+        if self.model.notice_queue(queue) == queue and (
+            any(job.exhausted(self.model.now) for job in self.model.queued(queue))
+            or self.model.failed_parents(queue)
         ):
             self.set_notice_queue(queue, "B" if queue == "a" else "a")
+
+    def avoid_unspecified_deaths(self, queue: str, n: int | None) -> None:
+        """Dead-letter by ID the parents of failed children that a claim of `n` jobs may not reach.
+
+        It may stop before such a parent, or miss one whose child it has just dead-lettered itself.
+        """
+        model = self.model
+
+        def has_parent_here(job: Job) -> bool:
+            parent = model.parent_of(job.id)
+            return parent is not None and parent.queue == queue
+
+        for job in model.queued(queue):
+            parent = model.parent_of(job.id)
+            if parent and parent.queue == queue and not parent.always and job.exhausted(model.now):
+                self.cancel_job(queue, job.id)
+        while parents := model.failed_parents(queue):
+            jobs = model.queued(queue)
+            may_stop = (n or 1) <= len(jobs) or self.uses_limits or self.may_skip_jobs
+            may_stop |= any(job.suspected_poison(model.now) for job in jobs)
+            if not may_stop and not any(map(has_parent_here, parents)):
+                break
+            self.claim_by_id(queue, parents[0].id)
+            if parents[0].id in model.live:  # A pause or a limit stops every claim.
+                break
 
     def avoid_seeming_backlog(self, queue: str) -> None:
         """Cancel the blocked jobs of a tenant that would inherit limits if it had a backlog.
@@ -111,6 +142,9 @@ class ClaimSteps(MachineBase):
         """Return a valid, lapsed or superseded claim, or occasionally one that never existed."""
         if not self.valid_claims() and rng.random() < 0.7:
             self.claim(rng)
+        if self.model.stand_ins and rng.random() < 0.25:
+            id, stand_in = rng.choice(list(self.model.stand_ins.items()))
+            return stand_in.queue, id, stand_in.attempts
         live = [claim for claim in self.claims if claim[1] in self.model.live]
         held = self.valid_claims()
         superseded = [(q, id, a) for q, id, a in live if a < self.model.live[id].attempts]
@@ -143,13 +177,18 @@ class ClaimSteps(MachineBase):
         self.settle("release", self.choose_handle(rng), rng.choice((None, 0, 1, 1, 3, 400)))
 
     def fail(self, rng: Random, handle: Handle | None = None) -> None:
-        self.settle("fail", handle or self.choose_handle(rng), rng.choice((None, "", "Grüße")))
+        self.settle(
+            "fail", handle or self.choose_handle(rng), rng.choice((None, "", "Grüße\nTraceback"))
+        )
 
     def heartbeat(self, rng: Random, handle: Handle | None = None) -> None:
         self.settle("heartbeat", handle or self.choose_handle(rng), rng.choice((None, 1, 2, 6)))
 
     def retry(self, rng: Random, handle: Handle | None = None) -> None:
-        handle, error = handle or self.choose_handle(rng), rng.choice((None, None, "", "boom"))
+        handle, error = (
+            handle or self.choose_handle(rng),
+            rng.choice((None, None, "", "boom\n  at")),
+        )
         if rng.random() < 0.7:
             self.settle("retry", handle, error, rng.choice((0, 0, 0, 3)))
         else:

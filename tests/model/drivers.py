@@ -307,9 +307,11 @@ class Postgres(Driver, streams.Postgres):
         sql = f"SELECT alkstore.debounce(%s, payload => %s::text, {names})"
         return self.run(sql, queue, payload, *options.values())[0][0]
 
-    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
-        sql = "SELECT alkstore.add_children(%s, %s::bigint, %s, %s::bigint[])"
-        return bool(self.run(sql, queue, id, child_queue, ids)[0][0])
+    def add_children(
+        self, queue: str, id: int, child_queue: str, ids: list[int | None], always: bool
+    ) -> bool:
+        sql = "SELECT alkstore.add_children(%s, %s::bigint, %s, %s::bigint[], %s)"
+        return bool(self.run(sql, queue, id, child_queue, ids, always)[0][0])
 
     def child_jobs(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore.child_jobs")
@@ -635,12 +637,15 @@ class Sqlite(Driver, streams.Sqlite):
         rows = self.run(sql, queue, payload, *options.values())
         return rows[0][0] if rows else None
 
-    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
+    def add_children(
+        self, queue: str, id: int, child_queue: str, ids: list[int | None], always: bool
+    ) -> bool:
         sql = (
-            "INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) "
-            "SELECT ?, ?, ?, value FROM json_each(?) RETURNING queue"
+            "INSERT INTO alkstore_add_children(queue, job_id, always, child_queue, child_id) "
+            "SELECT ?, ?, ?, ?, value FROM json_each(?) RETURNING queue"
         )
-        return bool(self.run(sql, queue, id, child_queue, json.dumps(ids)))
+        children = (child_queue, json.dumps(ids)) if ids else (None, "[null]")
+        return bool(self.run(sql, queue, id, always, *children))
 
     def child_jobs(self) -> list[Row]:
         return self.run("SELECT * FROM alkstore_child_jobs")

@@ -84,7 +84,7 @@ VALID_VALUES: dict[str, tuple[str, ...]] = {
     "capacity": ("0", "1", "2147483647"),
     "instance": ("'i'", "'i'", "'__alkstore_i'"),
     "request": ("1", "2", "9223372036854775807"),
-    **dict.fromkeys(("idle", "peek", "prefetch_keys"), ("true", "false")),
+    **dict.fromkeys(("idle", "peek", "prefetch_keys", "always"), ("true", "false")),
     **dict.fromkeys(("handlers", "busy", "done", "retried", "failed"), ("0", "8", "2147483647")),
     **dict.fromkeys(("waited", "took"), ("'{0,3}'", "'[0, 3]'")),  # one syntax for each engine
     **dict.fromkeys(
@@ -224,7 +224,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
     | {
         "enqueue_batch": ("queue", "payloads", *OPTIONS[:-2], "serial_key"),
         "ack_batch": ("queue", "job_ids", "attempts"),
-        "add_children": ("queue", "job_id", "child_queue", "child_ids"),
+        "add_children": ("queue", "job_id", "child_queue", "child_ids", "always"),
         "ack_with_results": ("queue", "job_ids", "attempts", "results", "errors"),
         "settle_batch": ("queue", "job_ids", "attempts", "outcomes", "errors", "delays_s"),
         "get_job": ("queue", "job_id"),
@@ -254,7 +254,7 @@ CALLS: dict[str, dict[str, tuple[str, ...]]] = {
         "claim_with_capacity": ("queue", *CAPACITY_CLAIM, "outbox"),
         "claim_with_key_prefetch": ("queue", *CAPACITY_CLAIM, "outbox"),
         "ack_batch": ("queue", "job_id", "attempt"),
-        "add_children": ("queue", "job_id", "child_queue", "child_id"),
+        "add_children": ("queue", "job_id", "child_queue", "child_id", "always"),
         "ack_with_results": ("queue", "job_id", "attempt", "result", "error"),
         "settle_batch": ("queue", "job_id", "attempt", "outcome", "error", "delay_s"),
         "cancel": ("queue", "job_id", "outbox"),
@@ -274,6 +274,7 @@ OPTIONAL = {
     "max_delay_s",
     "idle",
     "peek",
+    "always",
     "prefetch_keys",
     "errors",
     "delays_s",
@@ -649,7 +650,7 @@ def prepare(driver: Postgres | Sqlite) -> None:
         driver.run(f"INSERT INTO alkstore_schedule({columns}) VALUES ({values})")
         driver.run("INSERT INTO alkstore_acquire_lock(name, owner, ttl_s) VALUES ('l', 'w', 1000)")
     parent, child, _ = driver.enqueue_batch("q", ["10", "11", "12"], options)
-    driver.add_children("q", parent, "q", [child])
+    driver.add_children("q", parent, "q", [child], False)
     driver.set_limit("q/tenant=", 2, None, None)
     driver.enqueue_batch("q/tenant=t", ["13", "14"], options)
     driver.claim("q/tenant=t", "w", 1)

@@ -10,6 +10,8 @@ from tests.model.job import Job
 
 # Matches the start of a notice's payload, up to the ID of the dead job.
 NOTICE = re.compile(r'\{"queue":"[^"]*","job_id":(\d+)')
+# Matches each child in the error of a parent, which quotes the error of a nested parent.
+FAILED_CHILD = re.compile(r"(?<=job )\d+(?= is (?:dead|cancelled))")
 
 
 class Record(NamedTuple):

@@ -2,10 +2,27 @@
 
 from __future__ import annotations
 
+import json
 from dataclasses import dataclass, field
 from typing import NamedTuple
 
 CONDITIONS = ("ready", "delayed", "processing", "lapsed", "expired", "dead", "waiting")
+
+
+class InvalidOption(Exception):
+    """The operation raises AK003 and changes nothing."""
+
+
+def task_of(payload: str) -> str | None:
+    value = json.loads(payload)
+    task = value.get("task") if isinstance(value, dict) else None
+    return task if isinstance(task, str) else None
+
+
+def have_different_tasks(payload: str, other: str) -> bool:
+    """Return True if the two payloads may not share a key."""
+    tasks = {task_of(payload), task_of(other)}
+    return None not in tasks and len(tasks) == 2
 
 
 @dataclass
@@ -60,6 +77,7 @@ class Job:
     immediate: bool = False  # Has no delay, so it stays ready even if the clock goes back.
     blocked: bool = False  # Waits for its children, or for another job of its serial_key.
     is_parent: bool = False  # Was ever given a child.
+    always: bool = False  # Runs even if a child has failed.
     acked_children: int = 0
     lost_results: dict[int, str] = field(default_factory=dict)  # The children's queues, by ID.
     cancelling: bool = False  # Was marked by cancel_batch.

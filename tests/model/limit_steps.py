@@ -56,6 +56,9 @@ class LimitSteps(MachineBase):
         return concurrency, rate, per_s
 
     def note_lapsed_claims(self) -> None:
+        for stand_in in self.model.stand_ins.values():
+            if stand_in.lapsed(self.model.now):
+                self.earliest_now = max(self.earliest_now, (stand_in.claim_expires_at or 0) + 1)
         for job in self.model.live.values():
             if job.claim_expires_at is not None and job.lapsed(self.model.now):
                 self.lapsed_claims.add(job.claim)

@@ -10,8 +10,9 @@ from random import Random
 from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS, OUTBOX, dispatch
-from tests.model.history import NOTICE
-from tests.model.reference import InvalidOption, Model
+from tests.model.history import FAILED_CHILD, NOTICE
+from tests.model.job import InvalidOption
+from tests.model.reference import Model
 from tests.model.tenants import base_queue
 
 START = 1_000_000_000
@@ -27,6 +28,8 @@ TENANT_QUEUES = (
 )
 PREFIXES = ("a/tenant=", "B/tenant=")
 KEYS = ("k", "l")
+# JSON values for a payload's key "task". Only strings name a task.
+TASKS = ('"send"', "1.0", r'"\u00e9\\u"', r'{"task": "\u0000"}')
 MAX_LIVE = 5  # With few jobs, each one goes through more state changes.
 
 Handle = tuple[str, int, int]  # queue, job ID, attempt
@@ -93,6 +96,9 @@ class MachineBase:
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
 
+    def assert_refused(self, call: Callable[[Any], Any]) -> None:
+        self.assert_agree("AK003", lambda driver: driver.error_code(lambda: call(driver)))
+
     def assert_same_outcome(
         self, in_model: Callable[[], bool], call: Callable[[Any], bool]
     ) -> None:
@@ -100,7 +106,7 @@ class MachineBase:
         try:
             expected = in_model()
         except InvalidOption:
-            self.assert_agree("AK003", lambda driver: driver.error_code(lambda: call(driver)))
+            self.assert_refused(call)
         else:
             self.assert_agree(expected, call)
 
@@ -138,13 +144,15 @@ class MachineBase:
             mapping[engine_id] = id
 
     def in_model_ids(self, driver: Any, rows: list[Any]) -> list[tuple[Any, ...]]:
-        """Replace the engine's job IDs, in the first column and in notices, with the model's."""
+        """Translate the engine's job IDs in the first column, in notices and in errors."""
         model_ids = self.model_ids[self.drivers.index(driver)]
 
         def translate(value: Any) -> Any:
-            if isinstance(value, str) and (id := NOTICE.match(value)):
-                return f"{value[: id.start(1)]}{model_ids.get(int(id[1]))}{value[id.end(1) :]}"
-            return value
+            if not isinstance(value, str):
+                return value
+            if id := NOTICE.match(value):
+                value = f"{value[: id.start(1)]}{model_ids.get(int(id[1]))}{value[id.end(1) :]}"
+            return FAILED_CHILD.sub(lambda id: str(model_ids.get(int(id[0]))), value)
 
         return [(model_ids.get(row[0]), *map(translate, row[1:])) for row in rows]
 
@@ -194,6 +202,10 @@ class MachineBase:
         self.assert_agree(expected, lambda driver: driver.set_dead_notice(queue, notice_queue))
 
     # -- Choosing targets
+
+    def new_payload(self, rng: Random) -> str:
+        """Return a payload that no job has, which may name a task."""
+        return f'{{"step":{len(self.step_log)},"task":{rng.choice(TASKS)}}}'
 
     def is_full(self) -> bool:
         return len(self.model.live) >= MAX_LIVE

@@ -21,6 +21,7 @@ MIXED_WEIGHTS = {
     "enqueue": 12, "enqueue_unique": 12, "enqueue_batch": 3, "use_reserved_name": 1,
     "reschedule": 6, "set_payload": 4, "replace_job": 12, "debounce": 8,
     "enqueue_parent": 8, "add_children": 24, "end_related": 8, "run_parent": 8,
+    "fail_child": 4, "run_anyway": 2,
     "fail_and_revive": 6, "mark_batch": 4, "cancel_batch": 4, "get_batch": 1, "get_parent": 1,
     "claim": 4, "claim_for_tenant": 4, "claim_with_capacity": 3, "claim_with_key_prefetch": 3,
     "enqueue_once": 2, "claim_next": 3, "ack_jobs": 2,

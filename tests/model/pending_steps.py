@@ -49,7 +49,7 @@ class PendingSteps(MachineBase):
             if max_delay_s:  # Put the job's maximum delay just before or after now.
                 max_delay_s = max(0, self.model.now - job.created_at + rng.choice((-1, 0, 1, 3)))
         padding = " " * rng.choice((2, 2500))  # Large payloads are stored separately.
-        payload = f'{{"replaced":{padding}{len(self.step_log)}}}'
+        payload = self.new_payload(rng).replace(":", f":{padding}", 1)
         self.log_step(f"replace {key} in {queue}, delay {delay_s}, at most {max_delay_s}")
         arguments = (queue, key, payload, delay_s, max_delay_s)
         self.assert_same_outcome(

@@ -9,13 +9,14 @@ from __future__ import annotations
 import json
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from dataclasses import replace
 from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
-from tests.model.job import CONDITIONS, Batch, Child, Job
+from tests.model.job import CONDITIONS, Batch, Child, InvalidOption, Job, have_different_tasks
 from tests.model.limits import Limit
 from tests.model.requests import Requests
-from tests.model.status import ENDED_STATES, LOST, Status
+from tests.model.status import ENDED_STATES, LOST, Status, first_line
 from tests.model.streams import Streams
 from tests.model.tenants import (
     MARK,
@@ -28,10 +29,6 @@ from tests.model.tenants import (
 )
 
 NO_LIMIT = (None, None, None)
-
-
-class InvalidOption(Exception):
-    """The operation raises AK003 and changes nothing."""
 
 
 def in_claim_order(jobs: Iterable[Job]) -> list[Job]:
@@ -50,10 +47,13 @@ class Model(Streams):
         super().__init__(now)
         self.live: dict[int, Job] = {}
         self.dead: dict[int, Job] = {}
+        # By job ID, the claims of jobs that were removed while they ran. Each has the ID negated.
+        self.stand_ins: dict[int, Job] = {}
         self.children: dict[int, Child] = {}  # By the child's job ID, unless it was acked.
         self.paused: set[str] = set()
         # The first job and the key's last second, by queue and key.
         self.idempotency_keys: dict[tuple[str, str], tuple[int, int]] = {}
+        self.first_payloads: dict[int, str] = {}  # As enqueued, by the ID of such a job.
         self.limits: dict[str, Limit] = {}
         self.shared_limits: dict[str, Limit] = {}  # By base queue.
         self.history_s: dict[str, int | None] = {}
@@ -85,6 +85,8 @@ class Model(Streams):
         serial_key: str | None = None,
     ) -> int | None:
         """Return the new job's ID, or None if a job with the unique_key awaits its first claim."""
+        if self.has_other_task(queue, unique_key, payload):
+            raise InvalidOption
         if job := self.deduplicating(queue, unique_key):
             if not job.expired(self.now):
                 return None
@@ -120,6 +122,12 @@ class Model(Streams):
                 return job
         return None
 
+    def has_other_task(self, queue: str, unique_key: str | None, payload: str) -> bool:
+        job = self.deduplicating(queue, unique_key)
+        if job is None or job.expired(self.now):
+            return False
+        return have_different_tasks(job.payload, payload)
+
     def add_live(self, job: Job) -> None:
         """Add a live job.
 
@@ -139,17 +147,53 @@ class Model(Streams):
         if outcome != "dead":
             self.record_batch(job, outcome)
             self.forget_children(job.id)
+        self.pass_turn(job)
+
+    def pass_turn(self, job: Job) -> None:
         if not job.blocked and (rest := self.same_serial_key(job)):
             min(rest, key=lambda other: other.id).blocked = False
 
     def same_serial_key(self, job: Job) -> list[Job]:
         if job.serial_key is None:
             return []
-        return [other for other in self.queued(job.queue) if other.serial_key == job.serial_key]
+        return [other for other in self.occupants(job.queue) if other.serial_key == job.serial_key]
+
+    # -- Stand-ins
+
+    def add_stand_in(self, job: Job) -> None:
+        """Keep the turn and the slot of a job that is about to be cancelled or swept."""
+        has_slot = any(limit.concurrency for limit in self.charged_limits(job.queue))
+        if self.held(*job.claim) and (job.serial_key or has_slot) and job.id not in self.stand_ins:
+            self.stand_ins[job.id] = replace(job, id=-job.id, expires_at=None, blocked=False)
+
+    def remove_stand_in(self, stand_in: Job) -> None:
+        del self.stand_ins[-stand_in.id]
+        self.pass_turn(stand_in)
+
+    def valid_stand_in(self, queue: str, id: int, attempt: int | None) -> Job | None:
+        stand_in = self.stand_ins.get(id)
+        if stand_in and stand_in.claim == (queue, -id, attempt) and not stand_in.lapsed(self.now):
+            return stand_in
+        return None
+
+    def lapsed_stand_ins(self, queue: str) -> list[Job]:
+        return [job for job in self.occupants(queue) if job.id < 0 and job.lapsed(self.now)]
+
+    def occupants(self, queue: str) -> list[Job]:
+        """Return the live jobs and the stand-ins."""
+        return self.queued(queue) + [job for job in self.stand_ins.values() if job.queue == queue]
+
+    def ending(self, queue: str, id: int, attempt: int | None) -> Job | None:
+        """Like `held`, for a call that ends the claim. It removes the claim's stand-in."""
+        if stand_in := self.valid_stand_in(queue, id, attempt):
+            self.remove_stand_in(stand_in)
+        return self.held(queue, id, attempt)
 
     # -- Parents and children
 
-    def add_children(self, queue: str, id: int, child_queue: str, ids: list[int | None]) -> bool:
+    def add_children(
+        self, queue: str, id: int, child_queue: str, ids: list[int | None], always: bool
+    ) -> bool:
         if None in ids:
             raise InvalidOption
         parent = self.get_job(queue, id)
@@ -163,17 +207,22 @@ class Model(Streams):
         jobs = [job for job in self.queued(child_queue) if job.id in ids]
         if len(jobs) < len(set(ids)) or not all(self.can_adopt(parent, job) for job in jobs):
             raise InvalidOption
+        if not (in_repair or self.can_be_parent(parent)):
+            raise InvalidOption
         self.children |= {job.id: Child(id, child_queue) for job in jobs}
-        if not in_repair:
+        if jobs and not in_repair:
             parent.is_parent = parent.blocked = True
             parent.immediate |= parent.run_at <= self.now
+        parent.always |= always and parent.is_parent
         return True
+
+    def can_be_parent(self, job: Job) -> bool:
+        is_due = job.is_parent or job.run_at <= self.now
+        return job.serial_key is None and job.expires_at is None and is_due
 
     def can_adopt(self, parent: Job, job: Job) -> bool:
         return (
-            parent.serial_key is None
-            and parent.expires_at is None
-            and (parent.is_parent or parent.run_at <= self.now)
+            self.can_be_parent(parent)
             and parent.id < job.id
             and (job.id not in self.children or self.children[job.id].parent_id == parent.id)
         )
@@ -193,6 +242,25 @@ class Model(Streams):
 
     def awaits_child(self, job: Job) -> bool:
         return not job.started and bool(self.live_children(job))
+
+    def batch_error(self, job: Job) -> str | None:
+        """Return the error with which a claim dead-letters the parent of a failed child."""
+        failed = [
+            (child.outcome, -id)
+            for id, child in self.children.items()
+            if child.parent_id == job.id and child.outcome
+        ]
+        if job.always or not failed:
+            return None
+        outcome, id = min(failed)[0], -min(failed)[1]
+        child = self.dead.get(id)
+        if child is None or tenant_of(child.queue) != tenant_of(job.queue):
+            return f"job {id} is {outcome}"
+        return f"job {id} is {outcome}: {first_line(child.last_error)}"
+
+    def failed_parents(self, queue: str) -> list[Job]:
+        """Return the ready parents that a claim dead-letters instead of taking them."""
+        return [job for job in self.queued(queue) if self.ready(job) and self.batch_error(job)]
 
     def parent_of(self, id: int) -> Job | None:
         child = self.children.get(id)
@@ -286,6 +354,7 @@ class Model(Streams):
         job = self.deduplicating(queue, unique_key)
         if job is None or job.expired(self.now):
             return False
+        due = None
         if delay_s is not None:
             due = self.now + delay_s
             if max_delay_s is not None:
@@ -294,6 +363,9 @@ class Model(Streams):
             if due < self.now and not (job.is_debounced and ahead > 1 and job.expires_at is None):
                 job.unique_key = None
                 return False
+        if have_different_tasks(job.payload, payload):
+            raise InvalidOption
+        if due is not None:
             self.move_to(job, due)
         job.payload = payload
         return True
@@ -346,15 +418,23 @@ class Model(Streams):
         if self.is_paused(queue) or self.allowances(queue, 1).get("shared_limit") == 0:
             return []
         self.inherit_limit(queue)
-        taken = [job] if all(self.allowances(queue, 1).values()) else []
-        self.lease(taken, worker_id)
-        return taken
+        if not all(self.allowances(queue, 1).values()):
+            return []
+        if error := self.batch_error(job):
+            self.dead_letter(job, error)
+            return []
+        self.lease([job], worker_id)
+        return [job]
 
     def claimable(self, queue: str) -> list[Job]:
-        """Dead-letter jobs whose last attempt has lapsed, and return the ready jobs in order."""
+        """Dead-letter the jobs that must not run, and return the other ready jobs in order."""
+        for stand_in in self.lapsed_stand_ins(queue):
+            self.remove_stand_in(stand_in)
         for job in self.queued(queue):
             if job.exhausted(self.now):
                 self.dead_letter(job, "max attempts exceeded")
+        for job in self.failed_parents(queue):
+            self.dead_letter(job, self.batch_error(job) or "")
         return in_claim_order(filter(self.ready, self.queued(queue)))
 
     def lease(self, jobs: list[Job], worker_id: str) -> None:
@@ -456,7 +536,7 @@ class Model(Streams):
         return job if job.attempts == attempt and not job.lapsed(self.now) else None
 
     def ack(self, queue: str, id: int, attempt: int | None) -> bool:
-        job = self.held(queue, id, attempt)
+        job = self.ending(queue, id, attempt)
         if job is not None:
             self.record(job, "done")
             self.record_status(job, "done")
@@ -467,8 +547,8 @@ class Model(Streams):
         """Ack (job ID, attempt) pairs. An attempt of None matches the job's current attempt."""
         accepted = 0
         for id, attempt in pairs:
-            if attempt is None and id in self.live:
-                attempt = self.live[id].attempts
+            if attempt is None and (job := self.live.get(id) or self.stand_ins.get(id)):
+                attempt = job.attempts
             accepted += self.ack(queue, id, attempt)
         return accepted
 
@@ -480,7 +560,7 @@ class Model(Streams):
         self, queue: str, id: int, attempt: int | None, error: str | None, delay_s: int
     ) -> bool:
         """Retry after `delay_s`. For a random delay, the caller checks it against backoff()."""
-        job = self.held(queue, id, attempt)
+        job = self.ending(queue, id, attempt)
         if job is None:
             return False
         if error is not None:
@@ -495,7 +575,7 @@ class Model(Streams):
         return True
 
     def release(self, queue: str, id: int, attempt: int | None, delay_s: int | None = None) -> bool:
-        job = self.held(queue, id, attempt)
+        job = self.ending(queue, id, attempt)
         if job is not None:
             self.give_back(job, delay_s)
         return job is not None
@@ -509,7 +589,7 @@ class Model(Streams):
         self.update_parent(job)
 
     def fail(self, queue: str, id: int, attempt: int | None, error: str | None) -> bool:
-        job = self.held(queue, id, attempt)
+        job = self.ending(queue, id, attempt)
         if job is not None:
             self.dead_letter(job, "failed" if error is None else error)
         return job is not None
@@ -525,10 +605,10 @@ class Model(Streams):
         """With `except_ids`, this is recover_claims."""
         jobs = [
             job
-            for job in self.live.values()
-            if covers(queue, job.queue) and job.worker_id == worker_id and self.held(*job.claim)
-            if id in (None, job.id) and attempt in (None, job.attempts)
-            if except_ids is None or (job.serial_key is None and job.id not in except_ids)
+            for job in (*self.live.values(), *self.stand_ins.values())
+            if covers(queue, job.queue) and job.worker_id == worker_id and not job.lapsed(self.now)
+            if id in (None, abs(job.id)) and attempt in (None, job.attempts)
+            if except_ids is None or (job.serial_key is None and abs(job.id) not in except_ids)
         ]
         for job in jobs:
             job.claim_expires_at = self.now - 1
@@ -536,9 +616,9 @@ class Model(Streams):
 
     def heartbeat(self, queue: str, id: int, attempt: int | None, extend_s: int | None) -> bool:
         job = self.held(queue, id, attempt)
-        if job is not None:
-            seconds = job.visibility_timeout_s if extend_s is None else extend_s
-            job.claim_expires_at = self.now + seconds
+        if holder := job or self.valid_stand_in(queue, id, attempt):
+            seconds = holder.visibility_timeout_s if extend_s is None else extend_s
+            holder.claim_expires_at = self.now + seconds
         return job is not None
 
     def settle(
@@ -553,6 +633,10 @@ class Model(Streams):
         """Apply one outcome of settle_batch. A retry without a delay must have a fixed backoff."""
         job = self.live.get(id)
         if job is None or job.state != "processing" or job.claim != (queue, id, attempt):
+            if outcome == "heartbeat":
+                self.heartbeat(queue, id, attempt, None)
+            else:
+                self.ending(queue, id, attempt)
             return "rejected"
         if outcome == "release":  # Accepted even if the claim has lapsed.
             self.give_back(job, delay_s)
@@ -581,6 +665,7 @@ class Model(Streams):
         job = self.live.get(id)
         if job is None or job.queue != queue:
             return False
+        self.add_stand_in(job)
         self.record(job, "cancelled")
         self.record_status(job, "cancelled")
         self.remove_live(job, "cancelled")
@@ -608,6 +693,7 @@ class Model(Streams):
         """Sweep the queue and its tenants."""
         expired = [j for j in self.live.values() if covers(queue, j.queue) and j.expired(self.now)]
         for job in expired:
+            self.add_stand_in(job)
             self.dead_letter(job, "expired")
         old = [job for job in self.dead.values() if covers(queue, job.queue) and self.prunable(job)]
         for job in old:
@@ -732,7 +818,8 @@ class Model(Streams):
     def ack_with_results(
         self, queue: str, id: int, attempt: int, result: str | None, error: str | None
     ) -> bool:
-        return self.set_result(queue, id, attempt, result, error) and self.ack(queue, id, attempt)
+        self.set_result(queue, id, attempt, result, error)
+        return self.ack(queue, id, attempt)
 
     def record_status(self, job: Job, outcome: str) -> None:
         if (keep_s := self.keep_s(job.queue)) and (job.has_reported or not self.held(*job.claim)):
@@ -752,6 +839,7 @@ class Model(Streams):
         rows = {row.job_id: row._replace(error=errors.get(row.job_id)) for row in ended}
         rows |= {id: Status.of_job(job, self.now) for id, job in (self.live | self.dead).items()}
         batches = {batch.job_id: batch[2:8] for batch in self.batches()}
+        rows = {id: row._replace(error=first_line(row.error)) for id, row in rows.items()}
         return sorted((*row, *batches.get(id, [None] * 6)) for id, row in rows.items())
 
     def get_child_results(self, queue: str, id: int) -> list[tuple[Any, ...]]:
@@ -805,7 +893,7 @@ class Model(Streams):
 
     def lease_ends(self, queue: str) -> list[int]:
         """Return the last second of each valid claim."""
-        ends = (job.claim_expires_at for job in self.queued(queue))
+        ends = (job.claim_expires_at for job in self.occupants(queue))
         return [end for end in ends if end is not None and end >= self.now]
 
     def opens_at(self, queue: str) -> int:
@@ -846,7 +934,7 @@ class Model(Streams):
 
     def has_backlog(self, queue: str) -> bool:
         """Return True if a claim would find a job if the queue had no limit."""
-        return not self.is_paused(queue) and any(map(self.ready, self.queued(queue)))
+        return not self.is_paused(queue) and any(map(self.ready, self.occupants(queue)))
 
     # -- Shared limits
 
@@ -867,7 +955,7 @@ class Model(Streams):
         return None if is_exempt else self.shared_limits.get(base_queue(queue))
 
     def sharing_queues(self, base: str) -> set[str]:
-        return {q for q in self.listed_queues() if base_queue(q) == base and self.shared_limit(q)}
+        return {q for q in self.occupied_queues(base) if self.shared_limit(q)}
 
     def shared_lease_ends(self, base: str) -> list[int]:
         return [end for queue in self.sharing_queues(base) for end in self.lease_ends(queue)]
@@ -903,6 +991,7 @@ class Model(Streams):
         rows = [*self.live.items(), *self.dead.items(), *((r.job_id, r) for r in self.history)]
         ids = {id for id, row in rows if is_erased(row)}
         deleted = len(ids & {*self.live, *self.dead})
+        delete_keys(self.stand_ins, lambda id: owns(self.stand_ins[id].queue))
         for id in ids & self.live.keys():
             self.live[id].is_parent = False  # Its batch leaves no record.
             self.remove_live(self.live[id], "cancelled")
@@ -962,8 +1051,14 @@ class Model(Streams):
         }
 
     def active_tenants(self, queue: str) -> list[str]:
-        names = {job.queue for job in self.live.values() if base_queue(job.queue) == queue}
-        return sorted(name for name in names if is_tenant(name) and self.has_backlog(name))
+        return sorted(
+            q for q in self.occupied_queues(queue) if is_tenant(q) and self.has_backlog(q)
+        )
+
+    def occupied_queues(self, base: str) -> set[str]:
+        """Return those of the queue and its tenants that have a live job or a stand-in."""
+        jobs = *self.live.values(), *self.stand_ins.values()
+        return {job.queue for job in jobs if base_queue(job.queue) == base}
 
     def tenant_stats(self, unmarked: Mapping[int, str]) -> list[tuple[Any, ...]]:
         return [
@@ -1009,7 +1104,7 @@ class Model(Streams):
     def next_due(self, queue: str) -> int | None:
         """Return when a job can next be claimed. Times in the past are reported as now."""
         timestamps: list[int] = []
-        for job in self.queued(queue) if not self.is_paused(queue) else ():
+        for job in self.occupants(queue) if not self.is_paused(queue) else ():
             timestamp = max(self.now, (job.unavailable_until or 0) + 1)
             if not job.expired(timestamp) and not job.blocked:
                 timestamps.append(timestamp)

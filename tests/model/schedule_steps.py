@@ -5,6 +5,9 @@ from __future__ import annotations
 from random import Random
 from typing import Any
 
+from tests.model.drivers import JOB_COLUMNS
+from tests.model.history import NOTICE
+from tests.model.job import InvalidOption
 from tests.model.machine_base import KEYS, MachineBase
 
 SCHEDULES = ("s1", "s2")
@@ -12,7 +15,8 @@ SCHEDULES = ("s1", "s2")
 # boundaries that fire at once.
 SPECS = ("@every 60s", "@every 1m", "@every 1m", "@every 100s", "@every 2s")
 CALENDAR_SPECS = ("monthly", "monthly", "monthly", "0 6 * * *")
-PAYLOADS = ("1", '{"n":  1.0}')
+PAYLOADS = ("1", '{"n":  1.0}', '{"task": "send"}', '{"task": "report"}')
+PAYLOAD = JOB_COLUMNS.index("payload")
 
 
 class ScheduleSteps(MachineBase):
@@ -49,8 +53,10 @@ class ScheduleSteps(MachineBase):
         )
         arguments: Any = (*definition, *options.values())
         self.log_step(f"schedule {arguments}")
+        runs = self.model.fire_if_retimed(*definition[:2], options["start_at"], None)
         expected = self.model.schedule(*arguments)
         self.assert_agree(expected, lambda driver: driver.schedule(*arguments))
+        self.map_runs([run[0] for run in runs])
         self.compare_schedules()
 
     def set_schedule(self, rng: Random) -> None:
@@ -77,9 +83,26 @@ class ScheduleSteps(MachineBase):
             rng.choice(PAYLOADS),
         )
         self.log_step(f"set_schedule {definition}, {options}")
+        runs = self.model.fire_if_retimed(
+            *definition[:2], options["start_at"], options["run_times"]
+        )
         expected = self.model.set_schedule(*definition, **options)
         self.assert_agree(expected, lambda driver: driver.set_schedule(*definition, **options))
+        self.map_runs([run[0] for run in runs])
         self.compare_schedules()
+
+    def map_runs(self, ids: list[int]) -> None:
+        """Find the jobs that a change of timing has fired, and cancel all but the first three."""
+        found = []
+        for position, driver in enumerate(self.drivers if ids else ()):
+            known = {engine_ids[position] for engine_ids in self.ids.values()}
+            runs = (row[0] for row in driver.jobs() if not NOTICE.match(row[PAYLOAD]))
+            found.append(sorted(set(runs) - known))
+            assert len(found[-1]) == len(ids), f"{type(driver).__name__}: {found[-1]}, not {ids}"
+        for id, *engine_ids in zip(ids, *found, strict=True):
+            self.map_ids(id, engine_ids)
+        for id in ids[3:]:
+            self.cancel_job(self.model.live[id].queue, id)
 
     def extend_calendar(self, rng: Random) -> None:
         name, near = rng.choice(SCHEDULES), self.model.now
@@ -120,7 +143,11 @@ class ScheduleSteps(MachineBase):
         if self.is_full():
             return
         self.log_step(f"{call} {name or 'all'} {more}")
-        expected = getattr(self.model, call)(name, *more)
+        try:
+            expected = getattr(self.model, call)(name, *more)
+        except InvalidOption:
+            self.assert_refused(lambda driver: getattr(driver, call)(name, *more))
+            return
         fired = self.on_each_driver(lambda driver: getattr(driver, call)(name, *more))
         for position, row in enumerate(expected):
             self.map_ids(row[0], [rows[position][0] for rows in fired if position < len(rows)])

@@ -7,7 +7,7 @@ from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime
 from typing import Any
 
-from tests.model.job import Job
+from tests.model.job import InvalidOption, Job
 
 Row = tuple[Any, ...]
 
@@ -125,6 +125,9 @@ class Schedules:
     ) -> int | None: ...
 
     @abstractmethod
+    def has_other_task(self, queue: str, unique_key: str | None, payload: str) -> bool: ...
+
+    @abstractmethod
     def cancel(self, queue: str, id: int) -> bool: ...
 
     def schedule(
@@ -157,6 +160,22 @@ class Schedules:
             if calendar or (old.spec, old.next_run_at) == (spec, new.next_run_at):
                 new.advanced_at = old.advanced_at
         return new.next_run_at
+
+    def fire_if_retimed(
+        self, name: str, spec: str, start_at: int | None, run_times: list[int] | None
+    ) -> list[Row]:
+        """Apply the first step of schedule and set_schedule, and return as fire_schedules does."""
+        if (s := self.schedules.get(name)) is None:
+            return []
+        if run_times is None:
+            is_moved = s.spec != spec or (
+                start_at is not None and (s.next_run_at - start_at) % s.interval_s != 0
+            )
+        else:
+            is_moved = s.calendar is None and not any(
+                s.next_run_at - s.interval_s < run_at <= self.now for run_at in run_times
+            )
+        return self.fire_schedules(name) if is_moved else []
 
     def to_replace(self, name: str) -> Schedule | None:
         """Return a schedule that is being replaced, after undoing the effects of a wrong clock."""
@@ -302,11 +321,14 @@ class Schedules:
         return fired
 
     def trigger_schedule(self, name: str) -> list[Row]:
-        return self.trigger_run(name, self.now, None)
+        s = self.schedules.get(name)
+        return self.trigger_run(name, self.now, s.payload_at(None)) if s else []
 
     def trigger_run(self, name: str, scheduled_for: int, payload: str | None) -> list[Row]:
         if (s := self.schedules.get(name)) is None:
             return []
+        if payload is None and s.calendar and set(s.calendar.runs.values()) != {None}:
+            raise InvalidOption
         id = self.enqueue_job(s, payload or s.payload_at(None), scheduled_for, s.expires_s, None)
         return [(id, s.name, s.queue, scheduled_for)]
 
@@ -324,6 +346,8 @@ class Schedules:
     def enqueue_job(
         self, s: Schedule, payload: str, run_at: int, expires_s: int | None, unique_key: str | None
     ) -> int | None:
+        if self.has_other_task(s.queue, unique_key, payload):
+            unique_key = None
         return self.enqueue(
             s.queue,
             payload,

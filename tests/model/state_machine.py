@@ -13,7 +13,8 @@ from tests.model.comparison import Comparison
 from tests.model.drivers import dispatch
 from tests.model.erasure_steps import ErasureSteps
 from tests.model.history_steps import HistorySteps
-from tests.model.machine_base import KEYS, OUTBOX_QUEUE
+from tests.model.job import InvalidOption, have_different_tasks
+from tests.model.machine_base import KEYS, OUTBOX_QUEUE, TASKS
 from tests.model.pending_steps import PendingSteps
 from tests.model.schedules import CORRECTION_S, NEVER
 from tests.model.status_steps import StatusSteps
@@ -21,8 +22,6 @@ from tests.model.stream_steps import StreamSteps
 from tests.model.tenant_steps import TenantSteps
 
 CLAIM_OPERATIONS = ("ack", "release", "fail", "heartbeat", "retry")
-# JSON values for a payload's key "task". Only strings name a task.
-TASKS = ('"send"', "1.0", r'"\u00e9\\u"', r'{"task": "\u0000"}')
 
 # The relative frequency of each step. Keys are method names of StateMachine.
 WEIGHTS = {
@@ -30,9 +29,10 @@ WEIGHTS = {
     "fail": 2, "heartbeat": 4, "retry": 12, "cancel": 2, "sweep_expired": 3, "move_clock": 3,
     "jump_to_deadline": 20, "begin_or_savepoint": 2, "commit_or_rollback": 4,
     "use_reserved_name": 1, "schedule": 4, "unschedule": 1, "fire_schedules": 2, "revive": 6,
-    "discard": 1, "pause_or_resume": 1,
+    "discard": 1, "pause_or_resume": 1, "cancel_claimed": 2,
 }  # fmt: skip
 LIMIT_WEIGHTS = WEIGHTS | {
+    "cancel_claimed": 5, "end_claims": 1,
     "set_limit": 12, "snooze": 8, "claim": 20, "enqueue_batch": 8, "move_clock": 6, "retry": 4,
     "jump_to_deadline": 12, "schedule": 0, "unschedule": 0, "fire_schedules": 0,
 }  # fmt: skip
@@ -43,7 +43,7 @@ BATCH_WEIGHTS = {
     "revive": 3, "sweep_expired": 1, "pause_or_resume": 1, "begin_or_savepoint": 1,
     "commit_or_rollback": 2,
 }  # fmt: skip
-LIMITED_BATCH_WEIGHTS = BATCH_WEIGHTS | {"set_limit": 10, "move_clock": 6}
+LIMITED_BATCH_WEIGHTS = BATCH_WEIGHTS | {"set_limit": 10, "move_clock": 6, "cancel_claimed": 4}
 SCHEDULE_WEIGHTS = {
     "set_schedule": 10, "extend_calendar": 5, "trigger_schedule": 1, "schedule": 1, "unschedule": 1,
     "fire_schedules": 3, "reach_boundary": 20, "claim": 12, "ack": 3, "retry": 8, "snooze": 2,
@@ -69,7 +69,7 @@ CHILD_WEIGHTS = {
     "claim": 3, "claim_with_capacity": 1, "ack": 2, "ack_batch": 2, "settle_batch": 3, "retry": 2,
     "cancel": 2, "revive": 5, "discard": 2, "sweep_expired": 2, "reschedule": 3, "move_clock": 2,
     "fail_and_revive": 8, "mark_batch": 3, "cancel_batch": 4, "get_batch": 1, "get_parent": 2,
-    "set_history": 3, "release": 1,
+    "set_history": 3, "release": 1, "fail_child": 6, "run_anyway": 2, "claim_job": 1,
     "jump_to_deadline": 6, "begin_or_savepoint": 1, "commit_or_rollback": 2,
 }  # fmt: skip
 TENANT_WEIGHTS = {
@@ -84,6 +84,7 @@ TENANT_WEIGHTS = {
 SHARED_LIMIT_WEIGHTS = TENANT_WEIGHTS | {
     "set_shared_limit": 14, "set_prefix_limit": 4, "claim": 6, "heartbeat": 2, "erase_tenant": 1,
     "sweep_expired": 2, "sweep_in_batches": 0, "pause_or_resume": 2, "set_history": 1,
+    "cancel_claimed": 4,
 }  # fmt: skip
 ERASURE_WEIGHTS = {
     "erase_tenant": 8, "purge_history": 6, "enqueue": 12, "enqueue_batch": 4, "enqueue_parent": 5,
@@ -181,7 +182,7 @@ class StateMachine(
         self.enqueue(rng, (self.choose_queue(rng, "aaB"), rng.choice(KEYS)))
 
     def enqueue_once(self, rng: Random) -> None:
-        queue, payload = self.choose_queue(rng, "aaB"), str(len(self.step_log))
+        queue, payload = self.choose_queue(rng, "aaB"), self.new_payload(rng)
         options, ttl_s = self.choose_options(rng, queue), rng.choice((1, 5, 500))
         first, until = self.model.idempotency_keys.get((queue, "k"), (0, 0))
         is_new = until < self.model.now
@@ -190,12 +191,16 @@ class StateMachine(
             return
         self.log_step(f"enqueue_once in {queue} for {ttl_s} s, {options}")
         given = options | {"idempotency_ttl_s": ttl_s}
+        if not is_new and have_different_tasks(self.model.first_payloads[first], payload):
+            self.assert_refused(lambda driver: driver.enqueue_once(queue, "k", payload, given))
+            return
         results = self.on_each_driver(lambda each: each.enqueue_once(queue, "k", payload, given))
         assert [added for _, added in results] == [is_new] * len(results)
         if is_new:
             first = self.model.enqueue(queue, payload, **options)
             self.map_ids(first, [id for id, _ in results])
             self.model.idempotency_keys[queue, "k"] = first, self.model.now + ttl_s
+            self.model.first_payloads[first] = payload
         assert [id for id, _ in results] == self.ids[first]
         self.assert_agree(
             [self.model.idempotency_keys[queue, "k"]],
@@ -203,7 +208,7 @@ class StateMachine(
         )
 
     def debounce(self, rng: Random) -> None:
-        queue, payload = self.choose_queue(rng, "a"), str(len(self.step_log))
+        queue, payload = self.choose_queue(rng, "a"), self.new_payload(rng)
         options = self.choose_options(rng, queue) | {
             "unique_key": "debounced",
             "serial_key": rng.choice(("debounce=k",) * 5 + (None,)),
@@ -214,8 +219,13 @@ class StateMachine(
         if self.is_full() and not self.model.deduplicating(queue, "debounced"):
             return
         self.log_step(f"debounce in {queue}, {options}")
+        try:
+            id = self.model.debounce(queue, payload, **options)
+        except InvalidOption:
+            self.assert_refused(lambda driver: driver.debounce(queue, payload, options))
+            return
         added = self.on_each_driver(lambda driver: driver.debounce(queue, payload, options))
-        if (id := self.model.debounce(queue, payload, **options)) is None:
+        if id is None:
             assert added == [None] * len(self.drivers), f"{added}, but the model replaced a job"
         else:
             self.map_ids(id, added)
@@ -245,6 +255,9 @@ class StateMachine(
         task = TASKS[len(self.ids) % len(TASKS)]
         texts = [f'{{"n": {len(self.ids) + i},{padding}"task": {task}}}' for i in range(n)]
         self.log_step(f"enqueue {n} into {queue}, {options}")
+        if key and self.model.has_other_task(queue, key["unique_key"], texts[0]):
+            self.assert_refused(lambda driver: call(driver, queue, texts, options))
+            return
         added = self.on_each_driver(lambda driver: call(driver, queue, texts, options))
         for position, text in enumerate(texts):
             id = self.model.enqueue(queue, text, **options)
@@ -293,6 +306,11 @@ class StateMachine(
             if job.unique_key is not None and job.attempts == 0:
                 add(job.expires_at, ("enqueue", "enqueue"), (job.queue, job.unique_key))
             add(job.claim_expires_at, CLAIM_OPERATIONS, job.claim)
+        for id, stand_in in self.model.stand_ins.items():
+            add(stand_in.claim_expires_at, ("claim",), stand_in.queue)
+            add(
+                stand_in.claim_expires_at, CLAIM_OPERATIONS, (stand_in.queue, id, stand_in.attempts)
+            )
         for job in self.model.dead.values():
             add(job.pruned_after, ("sweep_expired",), job.queue)
         for record, until in (row for table in self.model.record_tables for row in table.items()):

@@ -11,6 +11,10 @@ ENDED_STATES = {"done": "succeeded", "cancelled": "cancelled"}  # By the outcome
 LOST = "the result is missing: its history was deleted or turned off"
 
 
+def first_line(error: str | None) -> str | None:
+    return error and error.partition("\n")[0]
+
+
 class Status(NamedTuple):
     """A row of get_status, without the columns of a batch."""
 

@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import json
 from collections import Counter
 from copy import deepcopy
 from random import Random
@@ -10,7 +9,7 @@ from typing import Any
 
 from tests.model.claim_steps import ClaimSteps
 from tests.model.drivers import DETAIL_COLUMNS, Row
-from tests.model.job import Job
+from tests.model.job import Job, task_of
 from tests.model.limit_steps import LimitSteps
 from tests.model.machine_base import PREFIXES
 from tests.model.tenants import base_queue, is_tenant, tenant_of
@@ -32,11 +31,18 @@ class TenantSteps(ClaimSteps, LimitSteps):
         The contract leaves the order of the queues open, so the engines may take different jobs.
         """
         queue = self.queue_or_base(rng, self.choose_queue(rng, "aaB"))
-        members = {job.queue for job in self.model.live.values() if base_queue(job.queue) == queue}
-        members = {queue, *members - {f"{queue}/tenant=__alkstore_notices"}}
-        for job in self.model.live.values():
-            if job.queue in members and job.exhausted(self.model.now):
-                self.claim(rng, job.queue)  # Its death may free a job before or after a turn.
+        members = {
+            queue,
+            *self.model.occupied_queues(queue) - {f"{queue}/tenant=__alkstore_notices"},
+        }
+        for name in sorted(members):
+            is_exhausted = (job.exhausted(self.model.now) for job in self.model.queued(name))
+            if (
+                any(is_exhausted)
+                or self.model.failed_parents(name)
+                or self.model.lapsed_stand_ins(name)
+            ):
+                self.claim(rng, name)  # A removal may free a job before or after a turn.
                 return
         n, capacity = rng.choice((1, 1, 2, 3, 9)), rng.choice((None, None, 0, 1, 2))
         options = n, capacity, rng.choice((None, False)), rng.choice((None, True))
@@ -127,8 +133,7 @@ class TenantSteps(ClaimSteps, LimitSteps):
 
 
 def detail_row(kind: str, stored: dict[str, Any]) -> Row:
-    name, payload = stored["queue"], json.loads(stored["payload"])
-    task = payload.get("task") if isinstance(payload, dict) else None
+    name = stored["queue"]
     values = stored | {"queue": base_queue(name), "tenant": tenant_of(name), "full_queue": name}
-    values["task"] = task if isinstance(task, str) else None
+    values["task"] = task_of(stored["payload"])
     return tuple(values[column] for column in DETAIL_COLUMNS[kind])

@@ -1,9 +1,12 @@
 """Hand-written scenarios. Besides its own assertions, each gets the checks of every run."""
 
 from collections import Counter
+from functools import partial
+from itertools import pairwise
 
+from tests.simulation.checks import LISTING_S
 from tests.simulation.scenario import Scenario, WorkerPlan
-from tests.simulation.workload import payload
+from tests.simulation.workload import LEASE_S, payload
 
 CASES = {"postgres": {}, "sqlite": {}}
 SHORT, LONG = payload(0.0005), payload(1.5)
@@ -115,3 +118,44 @@ def queues_take_turns_at_one_handler(engine, simulate):
     scenario = Scenario(engine, {name: [] for name in "abc"}, [WorkerPlan([*"abc"], prefetch=0)])
     checks = simulate(scenario, producing(produce)).checks
     assert "".join(checks.jobs[run.job_id].queue for run in checks.runs) == "abc" * 10 + "a" * 20
+
+
+@case
+def a_chain_dies_of_its_failed_step(engine, simulate):
+    """The steps alternate between two queues of one tenant. The outermost one has `always`."""
+
+    def produce(simulation, _):
+        queues = [simulation.store.queue(name).tenant("a") for name in "abababa"]
+        with simulation.database.statement(), simulation.store.transaction() as tx:
+            steps = [simulation.enqueue(queue, [SHORT], tx=tx)[0] for queue in queues[:-1]]
+            steps += simulation.enqueue(
+                queues[-1], [payload(0.3, fails=True)], max_attempts=1, tx=tx
+            )
+            for n, (parent, child) in enumerate(pairwise(steps)):
+                queues[n].add_children(parent, queues[n + 1].name, [child], always=n == 0, tx=tx)
+                simulation.checks.jobs[parent].must_die = n > 0
+
+    scenario = Scenario(engine, {name: ["tenants"] for name in "ab"}, [WorkerPlan([*"ab"])])
+    failed, last = simulate(scenario, producing(produce)).checks.runs
+    # On SQLite, a worker finds such a parent of a tenant like a delayed job, in its next listing.
+    took_s = last.started_at - failed.started_at
+    assert took_s < (1 if engine == "postgres" else 6 * LISTING_S), f"{took_s:.2f} s"
+
+
+@case
+def a_cancelled_job_keeps_its_turn_and_slot_until_its_handler_ends(engine, simulate):
+    def produce(options, simulation, queue):
+        queue.set_limit(concurrency=None if options else 1)
+        queue = simulation.store.queue("q", visibility_timeout_s=LEASE_S)
+        first, _ = simulation.enqueue(queue, [payload(run_s), SHORT], **options)
+        simulation.loop.sleep(1)
+        assert queue.cancel(first)
+        simulation.checks.expected_warnings.append(
+            f"job {first} in queue 'q': the ack was rejected"
+        )
+
+    run_s = LEASE_S + 2  # so that only heartbeats keep the turn
+    for options in {"serial_key": "k"}, {}:
+        scenario = one_queue(engine, WorkerPlan(["q"], prefetch=0), WorkerPlan(["q"], prefetch=0))
+        cancelled, following = simulate(scenario, producing(partial(produce, options))).checks.runs
+        assert 0 <= following.started_at - cancelled.started_at - run_s < 0.3

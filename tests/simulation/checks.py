@@ -44,6 +44,7 @@ class Job:
     at_most_once: bool
     is_delayed: bool
     enqueued_at: float
+    must_die: bool = False  # without a run, because a child fails
     runs: list[Run] = field(default_factory=list)
     claimed_by: list[Consumer] = field(default_factory=list)
 
@@ -53,6 +54,7 @@ class Checks:
         self.jobs, self.runs, self.claim_sizes = {}, [], []
         self.releases, self.killed = Counter(), set()
         self.calls = self.rounds = 0
+        self.expected_warnings = [*EXPECTED_WARNINGS]
         self.failures = {}  # the latest of each kind
         self._simulation, self._loop = simulation, simulation.loop
         self._scenario = simulation.scenario
@@ -84,7 +86,7 @@ class Checks:
         return run
 
     def record_warning(self, text):
-        if not any(words in text for words in EXPECTED_WARNINGS):
+        if not any(words in text for words in self.expected_warnings):
             self.failures["log"] = f"unexpected warning: {text}"
 
     def probe(self):
@@ -162,5 +164,9 @@ class Checks:
             or (job.at_most_once and results == ["interrupted"])
         )
         is_done = state is None and "done" in results
-        if not (is_done or (state == "dead" and may_be_dead)):
+        if job.must_die and (results or state != "dead"):
+            self.failures["parent"] = (
+                f"parent {job_id} is {state or 'gone'} after the runs {results}"
+            )
+        elif not (is_done or job.must_die or (state == "dead" and may_be_dead)):
             self.failures["lost"] = f"job {job_id} is {state or 'gone'} after the runs {results}"

@@ -23,6 +23,8 @@ class Change(NamedTuple):
     died. A job that dies is removed too. A client adds the kind `mark` before or after a call, and
     `schedule` after it has changed a schedule. The kind `joined` has only the ID of a new child.
     The kind `purged` is a deleted history record, whose outcome is in `payload`.
+
+    The stand-in of a job that was removed while it ran has that job's ID, negated.
     """
 
     number: int

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 import json
 import math
+import re
 from collections import defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field
@@ -35,6 +36,7 @@ class Request:
     options: dict[str, Any]
     call: Call
     parent: Request | None  # Its parent in the same call.
+    always: bool
 
     @property
     def queue(self) -> str:
@@ -65,6 +67,7 @@ class Job:
     parent: Job | None = None
     children: list[Job] = field(default_factory=list)
     changes: list[Change] = field(default_factory=list)
+    stand_in: list[Change] = field(default_factory=list)  # The changes of its stand-ins.
     records: list[Record] = field(default_factory=list)
     calls: list[Call] = field(default_factory=list)  # Those with its ID as the argument `id`.
     marks: list[Change] = field(default_factory=list)  # The kind is the mark's first word.
@@ -72,6 +75,23 @@ class Job:
     @property
     def options(self) -> dict[str, Any]:
         return self.request.options if self.request else {}
+
+    @property
+    def always(self) -> bool:
+        return bool(self.request and self.request.always)
+
+    def has_died_of_child(self, death: Change) -> bool:
+        """Return whether the error names a child that had failed, and the batch lacks `always`."""
+        named = re.match(r"job (\d+) is (dead|cancelled)", death.last_error or "")
+        if named is None or self.always:
+            return False
+        for child in self.children:
+            if child.id == int(named[1]):
+                has_failed = (
+                    child.logged("died") if named[2] == "dead" else child.state == "cancelled"
+                )
+                return bool(has_failed) and child.first("removed") < death.number
+        return False
 
     @property
     def is_erasable(self) -> bool:
@@ -149,7 +169,9 @@ class AppHistory:
         self.schedule_calls = [change for change in log if change.kind == "schedule"]
         self.joined = {change.id for change in log if change.kind == "joined"}
         self.purged = [change for change in log if change.kind == "purged"]
-        self.changes = [c for c in log if c.kind not in ("mark", "schedule", "joined", "purged")]
+        changes = [c for c in log if c.kind not in ("mark", "schedule", "joined", "purged")]
+        self.changes = [change for change in changes if change.id > 0]
+        self.stand_in_changes = [change for change in changes if change.id < 0]
         self.requests: dict[str | None, Request] = {}
         self.jobs: dict[int, Job] = {}
         self.by_token: dict[str | None, list[Job]] = defaultdict(list)
@@ -183,8 +205,8 @@ class AppHistory:
         return first_token in self.marks or bool(self.by_token.get(first_token))
 
     def _collect_requests(self, call: Call, plans: list[Any], parent: Request | None) -> None:
-        for token, _, options, children in plans:
-            self.requests[token] = Request(token, options, call, parent)
+        for token, _, options, children, always in plans:
+            self.requests[token] = Request(token, options, call, parent, always)
             self._collect_requests(call, children, self.requests[token])
 
     def _collect_jobs(self) -> None:
@@ -196,6 +218,8 @@ class AppHistory:
             job.changes.append(change)
             if token and job not in self.by_token[token]:
                 self.by_token[token].append(job)
+        for change in self.stand_in_changes:
+            self.jobs[-change.id].stand_in.append(change)
         purged = [
             (c.id, c.queue, c.attempt, c.payload, c.last_error, None, 0, 0, 0, None)
             for c in self.purged

@@ -93,6 +93,7 @@ class Plan(NamedTuple):
     is_async: bool
     options: dict[str, Any]  # for using()
     children: list[Plan]
+    always: bool = False
 
     @property
     def queue(self) -> str:
@@ -103,7 +104,9 @@ class Plan(NamedTuple):
         if self.token.startswith(ONCE):
             name = ONCE
         task = api.task(name, tx, **self.options)
-        return task.after(child.prepare(api) for child in self.children) if self.children else task
+        if not self.children:
+            return task
+        return task.after((child.prepare(api) for child in self.children), always=self.always)
 
     def prepare(self, api: Api) -> Any:
         return self.task(api).prepare(self.token)
@@ -130,6 +133,8 @@ class Planner:
         }
         token = f"{self.actor}-{next(self.numbers)}"
         options = {name: value for name, value in (defaults | options).items() if value is not None}
+        if "unique_key" in options:  # The jobs of one key must have the same task.
+            return Plan(token, options.get("tenant") == "x", options, [])
         if options["max_attempts"] == 1 and self.rng.random() < 0.5:
             token = f"{ONCE}-{token}"
         return Plan(token, self.rng.random() < 0.5, options, [])
@@ -138,7 +143,7 @@ class Planner:
         """Return a single job if `depth` is 0, and otherwise a batch of at most that depth."""
         if depth:
             children = [self.tree(self.rng.randrange(depth)) for _ in range(self.rng.randint(1, 4))]
-            return self.job()._replace(children=children)
+            return self.job()._replace(children=children, always=self.rng.random() < 0.6)
         choices: list[dict[str, Any]] = [
             {}, {"serial_key": "s"}, {"serial_key": "s", "queue": "open"}, {"delay_s": 1},
             {"expires_s": 1}, {"delay_s": 1, "expires_s": 2},

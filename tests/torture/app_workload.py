@@ -129,7 +129,9 @@ class Client(Actor):
         self.enqueue(self.planner.job(tenant=None)._replace(children=children))
 
     def enqueue_new_task(self) -> None:
-        rows = self.query(f"SELECT CAST(payload AS text) FROM {JOB_TABLE[self.engine]}")
+        rows = self.query(
+            f"SELECT CAST(payload AS text) FROM {JOB_TABLE[self.engine]} WHERE id > 0"
+        )
         if sum(bool(new_task_of(token_in(payload))) for (payload,) in rows) < MAX_NEW_JOBS:
             plan, name = self.planner.job(), self.rng.choice(list(NEW_TASKS))
             self.enqueue(plan._replace(token=f"{name}-{plan.token}"))
@@ -149,10 +151,10 @@ class Client(Actor):
             id, child_id = (plan.enqueue(self.api, self.tx) for plan in (parent, child))
             if child_id is not None:
                 queue = self.store.queue(parent.queue)
-                assert queue.add_children(id, child.queue, [child_id], tx=self.tx)
+                assert queue.add_children(id, child.queue, [child_id], always=True, tx=self.tx)
             return id
 
-        self.enqueue(parent._replace(children=[child]), create)
+        self.enqueue(parent._replace(children=[child], always=True), create)
 
     def debounce(self) -> None:
         queue, tenant = self.rng.choice((("open", None), ("open", "x"), ("paced", "y")))

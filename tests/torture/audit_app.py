@@ -1,7 +1,7 @@
 """The audit of the App round. Each check yields its findings, and counts what it has examined.
 
-A task may still be running after its claim has lapsed or its job was cancelled. Keys and limits are
-therefore checked on the claims, and on the runs that were acked.
+A task may still be running after its claim has lapsed. Keys and limits are therefore checked on the
+claims, including those that stand-ins keep for cancelled jobs, and on the runs that were acked.
 """
 
 from __future__ import annotations
@@ -56,7 +56,7 @@ REQUIRED = (
     "scheduled jobs that continued", "debounced jobs that continued", *audit_schedules.REQUIRED,
     "claims of the last shared slot", *audit_app_batches.REQUIRED, *audit_app_erasure.REQUIRED,
     *audit_app_status.REQUIRED, *audit_app_stops.REQUIRED, *audit_app_counts.REQUIRED,
-    "payloads corrected",
+    "payloads corrected", "turns and slots kept after a cancel",
 )  # fmt: skip
 # The errors that the tasks raise on purpose, and those that the faults cause.
 EXPECTED_ERROR = re.compile(
@@ -130,7 +130,9 @@ def check_ends(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
         for death in job.logged("died"):
             has_expired = death.expires_at is not None and death.expires_at < death.died_at
             has_failed = death.attempt in failed or job.has_outlasted_deploy(death.attempt)
-            if death.attempts_left and not has_expired and not has_failed:
+            if death.attempts_left and not (
+                has_expired or has_failed or job.has_died_of_child(death)
+            ):
                 yield f"{job} died with attempts left: {death.last_error}"
 
 
@@ -239,9 +241,11 @@ def by_key(history: AppHistory, key: str, having: str) -> list[list[Job]]:
 
 def check_one_at_a_time(jobs: list[Job], kind: str, stats: Counter[str]) -> Iterator[str]:
     started: dict[int, set[int]] = defaultdict(set)  # each live job's attempts, unless released
-    for change in sorted(change for job in jobs for change in job.changes):
-        others = [id for id, attempts in started.items() if attempts and id != change.id]
+    for change in sorted(change for job in jobs for change in job.changes + job.stand_in):
+        others = [abs(id) for id, attempts in started.items() if attempts and id != change.id]
         match change.kind:
+            case "added" if change.id < 0:
+                started[change.id].add(change.attempt)
             case "added":
                 stats[f"{kind} jobs that waited"] += bool(others)
             case "claimed":
@@ -256,6 +260,21 @@ def check_one_at_a_time(jobs: list[Job], kind: str, stats: Counter[str]) -> Iter
     for (_, done, first), (start, _, second) in pairwise(runs):
         if start < done:
             yield f"{kind} jobs {first} and {second} ran at the same time"
+
+
+def check_stand_ins(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """A job that is cancelled while it runs keeps its turn and its slot. An erasure keeps none."""
+    for job in history.jobs.values():
+        if job.state != "cancelled" or job.is_erasable or job.token is None:
+            continue
+        removal = job.logged("removed")[-1]
+        limits = LIMITS.get(limit_name(job.queue)), SHARED_LIMITS.get(base_queue(job.queue))
+        has_slot = any(limit and limit.concurrency for limit in limits)
+        was_running = (removal.claim_expires_at or 0) >= removal.now
+        if was_running and (has_slot or "serial_key" in job.options):
+            stats["turns and slots kept after a cancel"] += 1
+            if not job.stand_in:
+                yield f"{job} was cancelled while it ran, and gave up its turn or slot at once"
 
 
 def check_limits(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
@@ -279,18 +298,20 @@ def check_claims(
     """`limit_of` names the group of jobs that a limit counts together, and returns that limit."""
     leases: dict[str, dict[int, int]] = defaultdict(dict)  # each claim's last second, by job ID
     starts: dict[tuple[str, Limit], Counter[int]] = defaultdict(Counter)
-    for change in history.changes:
-        queue, limit = limit_of(history.jobs[change.id])
-        if history.jobs[change.id].token is None:  # Notices are exempt from the app's limits.
+    for change in sorted(history.changes + history.stand_in_changes):
+        job = history.jobs[abs(change.id)]
+        queue, limit = limit_of(job)
+        if job.token is None:  # Notices are exempt from the app's limits.
             continue
-        if change.kind in ("claimed", "extended"):
+        if change.kind in ("claimed", "extended") or (change.kind == "added" and change.id < 0):
             leases[queue][change.id] = change.claim_expires_at
         elif change.kind in ("released", "retried", "removed"):
             leases[queue].pop(change.id, None)
         if change.kind == "claimed" and limit:
-            if not history.jobs[change.id].was_declined(change.attempt):  # That refunds the rate.
+            if not job.was_declined(change.attempt):  # That refunds the rate.
                 starts[queue, limit][change.claimed_at] += 1
-            valid = [id for id, until in leases[queue].items() if until >= change.now]
+            # A stand-in is added just before its job is removed, so the two count as one.
+            valid = sorted({abs(id) for id, until in leases[queue].items() if until >= change.now})
             stats[f"claims of the last {kind}slot"] += len(valid) == limit.concurrency
             if limit.concurrency and len(valid) > limit.concurrency:
                 yield f"jobs {valid} of queue {queue} were claimed at once"
@@ -333,5 +354,5 @@ CHECKS = (
     check_debouncing, check_limits, check_hook, audit_schedules.check_schedules, check_errors,
     *audit_app_batches.CHECKS, audit_app_erasure.check_erasures, *audit_app_status.CHECKS,
     *audit_app_stops.CHECKS, audit_app_counts.check_task_counts, app_waits.check_waits,
-    check_corrections,
+    check_corrections, check_stand_ins,
 )  # fmt: skip

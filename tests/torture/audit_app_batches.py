@@ -12,6 +12,7 @@ from tests.torture.app_history import AppHistory, Job
 REQUIRED = (
     "revived children that were waited for", "inherited tenants", "cancelled batches",
     "interrupted cancels", "final counts", "counts of waiting batches",
+    "parents of failed children", "parents that ran after a failed child",
 )  # fmt: skip
 # The states of the children that remaining, succeeded, dead and cancelled count.
 STATES = ("live", "done", "dead", "cancelled")
@@ -24,18 +25,33 @@ def parents(history: AppHistory) -> Iterator[Job]:
 def check_waiting(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
     """No child is live when its parent starts, also after either of them was revived."""
     for job in parents(history):
-        starts = [life.started for life in job.lives if life.started < math.inf]
+        lives = [life for life in job.lives if life.started < math.inf]
+        starts = [life.started for life in lives]
         stats["revived parents that started"] += len(starts) > 1
         for child in job.children if starts else ():
             # A released parent waits again, and accepts the continuations of revived children.
             is_closed = job.first("released", after=starts[-1]) == math.inf
             if any(life.established < n < life.removed for life in child.lives for n in starts) or (
-                is_closed and starts[-1] < child.first("added") < job.lives[len(starts) - 1].removed
+                is_closed and starts[-1] < child.first("added") < lives[-1].removed
             ):
                 yield f"{job} was claimed before its child, {child}, had ended"
             stats["revived children that were waited for"] += any(
                 life.established < starts[-1] for life in child.lives[1:]
             )
+
+
+def check_failed_children(history: AppHistory, stats: Counter[str]) -> Iterator[str]:
+    """Only a parent with `always` starts after a failed child. check_ends checks the others."""
+    for job in parents(history):
+        stats["parents of failed children"] += any(map(job.has_died_of_child, job.logged("died")))
+        failed = [child for child in job.children if child.state in ("dead", "cancelled")]
+        if failed and job.logged("claimed"):
+            stats["parents that ran after a failed child"] += 1
+            if (
+                not job.always
+                and job.first("claimed", after=failed[0].lives[-1].removed) < math.inf
+            ):
+                yield f"{job} was claimed although its child, {failed[0]}, had failed"
 
 
 def possible_states(parent: Job, child: Job) -> set[str]:
@@ -150,4 +166,7 @@ def are_possible(counts: list[int], children: list[set[str]]) -> bool:
     )
 
 
-CHECKS = (check_waiting, check_outcomes, check_continuations, check_cancels, check_counts)
+CHECKS = (
+    check_waiting, check_failed_children, check_outcomes, check_continuations, check_cancels,
+    check_counts,
+)  # fmt: skip

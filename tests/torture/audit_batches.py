@@ -1,4 +1,7 @@
-"""Audit checks for batches: a parent starts once, after its children, and leaves no rows."""
+"""Audit checks for batches: a parent starts once, after its children, and leaves no rows.
+
+Without `always`, it dies instead if a child has failed.
+"""
 
 from __future__ import annotations
 
@@ -30,11 +33,16 @@ class Member:
     ends: list[Call] = field(default_factory=list)  # Only those that may have taken effect.
     reads: list[Call] = field(default_factory=list)
     children: dict[str, int] = field(default_factory=dict)  # Committed children: token -> job ID
+    always: bool = False
 
     @property
     def certain_ends(self) -> list[Call]:
         """The committed calls that ended the job. A discard comes after the job has ended."""
         return [end for end in self.ends if end.happened and end.arguments["by"] != "discard"]
+
+    @property
+    def is_acked(self) -> bool:
+        return any(end.arguments["by"] == "ack" for end in self.certain_ends)
 
 
 def findings(history: History, final: dict[str, Any], stats: Counter[str]) -> Iterator[str]:
@@ -49,8 +57,15 @@ def findings(history: History, final: dict[str, Any], stats: Counter[str]) -> It
         stats["batches"] += 1
         stats["parents started"] += bool(parent.leases)
         stats["nested batches"] += sum(bool(members[child].children) for child in parent.children)
-        if not parent.ends and token not in final["undrained"]:
+        may_die = not parent.always and not all(members[c].is_acked for c in parent.children)
+        has_ended = any(end.arguments["by"] != "discard" for end in parent.ends)
+        stats["parents of failed children"] += may_die and not has_ended
+        if not (has_ended or may_die or token in final["undrained"]):
             yield f"parent {token} is lost"
+        if parent.leases and not parent.always:
+            for child in parent.children:
+                if not any(end.arguments["by"] == "ack" for end in members[child].ends):
+                    yield f"parent {token} started although its child {child} had failed"
         yield from check_started_once(token, parent)
         for child, id in parent.children.items():
             if started_early(parent, members[child], id):
@@ -64,6 +79,8 @@ def collect(history: History) -> defaultdict[str, Member]:
     for call in history.named("add_children"):
         if call.happened and call.result:
             members[call.arguments["parent"]].children |= call.arguments["children"]
+        if call.possible and call.result is not False:  # Only the first call for a parent sets it.
+            members[call.arguments["parent"]].always |= call.arguments["always"]
     for call in history.named("claim_members"):
         for token, *lease in call.result or ():
             members[token].leases.append(Lease(*lease, call))

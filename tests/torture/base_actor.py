@@ -76,7 +76,7 @@ class Actor(ABC):
 
     def live_job_ids(self) -> list[int]:
         others = (*BATCH_QUEUES, DEBOUNCED_QUEUE, NOTICE_QUEUE)
-        sql = f"SELECT id FROM {JOB_TABLE[self.engine]} WHERE queue NOT IN {others}"
+        sql = f"SELECT id FROM {JOB_TABLE[self.engine]} WHERE id > 0 AND queue NOT IN {others}"
         with classify_errors():
             return [id for (id,) in self.driver.run(sql)]
 

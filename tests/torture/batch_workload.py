@@ -75,13 +75,13 @@ class Batcher(Actor):
         if sum(condition != "dead" for _, condition in jobs) < MAX_LIVE_JOBS:
             with self.transaction():
                 parent = self.enqueue(self.rng.choice(BATCH_QUEUES), None, is_parent=True)
-                self.add_children(parent, depth=2)
+                self.add_children(parent, depth=2, always=self.rng.random() < 0.6)
 
     def enqueue(self, queue: str, parent: Member | None, *, is_parent: bool) -> Member:
         token = f"{self.round} {self.journal.actor} {self.journal.calls}"
         text = json.dumps({"token": token, "parent": parent})
         options = {
-            # A child may die when its lease expires, but a parent ends only by a journaled call.
+            # A child may die when its lease expires, but a parent only of a failed child.
             "max_attempts": 2**31 - 1 if is_parent else self.rng.choice((1, 9)),
             "visibility_timeout_s": 2,
         }
@@ -90,7 +90,7 @@ class Batcher(Actor):
         )
         return Member(queue, id, token)
 
-    def add_children(self, parent: Member, depth: int = 0) -> None:
+    def add_children(self, parent: Member, depth: int = 0, *, always: bool = False) -> None:
         """Give a job new children, with up to `depth` levels of batches below them."""
         queue = self.rng.choice(BATCH_QUEUES)
         nested = [depth > 0 and self.rng.random() < 0.2 for _ in range(self.rng.randint(1, 3))]
@@ -98,13 +98,14 @@ class Batcher(Actor):
         ids = [child.id for child in children]
         self.call(
             "add_children",
-            lambda: self.driver.add_children(parent.queue, parent.id, queue, ids),
+            lambda: self.driver.add_children(parent.queue, parent.id, queue, ids, always),
             parent=parent.token,
+            always=always,
             children={child.token: child.id for child in children},
         )
         for child, is_parent in zip(children, nested, strict=True):
             if is_parent:
-                self.add_children(child, depth - 1)
+                self.add_children(child, depth - 1, always=self.rng.random() < 0.6)
 
     # -- Running
 

@@ -29,8 +29,8 @@ DEBOUNCED = {"unique_key": "d", "debounce_s": 1}
 SERIAL = {"serial_key": "s"}
 
 
-def plan(token: str, *children: Plan, **options: Any) -> Plan:
-    return Plan(token, False, {"queue": "open"} | options, list(children))
+def plan(token: str, *children: Plan, always: bool = True, **options: Any) -> Plan:
+    return Plan(token, False, {"queue": "open"} | options, list(children), always)
 
 
 def payload(token: str) -> str:
@@ -111,6 +111,14 @@ class Script:
         self.final["dead"].append(id)
         for _ in range(hooks):
             self.call("on_dead", id=id, queue="open", died_at=self.now)
+
+    def cancel_running(self, id: int, *, keeps_turn: bool = True) -> None:
+        if keeps_turn:
+            self.jobs[-id] = self.jobs[id]
+            self.log("added", -id, payload="null")
+        self.record(id, "cancelled")
+        self.log("removed", id)
+        self.call("cancel", id=id)
 
     def revive(self, id: int) -> Call:
         self.log("added", id)
@@ -708,3 +716,51 @@ def test_the_old_version_may_fail_a_new_task_only_after_an_hour(
     script.retry(1, "unknown task")
     script.complete(1)
     assert script.findings() == ["job 1 (added-a) raised unknown task"] * findings
+
+
+# -- Failed children and cancelled jobs
+
+
+@pytest.mark.parametrize("always", [True, False])
+def test_only_a_parent_with_always_may_run_after_a_failed_child(
+    script: Script, always: bool
+) -> None:
+    script.enqueue("p", plan("c"), always=always)
+    script.fail(2)
+    script.claim(1)
+    script.ack(1, children=[(2, "open", "dead")])
+    script.count(1, dead=1)
+    finding = "job 1 (p) was claimed although its child, job 2 (c), had failed"
+    assert script.findings() == ([] if always else [finding])
+
+
+@pytest.mark.parametrize(("always", "fails"), [(False, True), (True, True), (False, False)])
+def test_only_a_parent_without_always_may_die_of_a_failed_child(
+    script: Script, always: bool, fails: bool
+) -> None:
+    script.enqueue("p", plan("c"), always=always)
+    (script.fail if fails else script.complete)(2)
+    script.log("removed", 1)
+    script.log("died", 1, died_at=script.now, last_error="job 2 is dead")
+    script.final["dead"].append(1)
+    script.call("on_dead", id=1, queue="open", died_at=script.now)
+    script.count(1, "dead", dead=fails, succeeded=not fails)
+    finding = "job 1 (p) died with attempts left: job 2 is dead"
+    assert script.findings() == ([] if fails and not always else [finding])
+
+
+@pytest.mark.parametrize("options", [SERIAL, {"queue": "slots/tenant=x"}], ids=["key", "limit"])
+@pytest.mark.parametrize(
+    ("stand_in", "words"), [("ended", []), ("kept", ["claimed"]), ("missing", ["gave up"])]
+)
+def test_a_cancelled_job_must_keep_its_turn_and_slot(
+    script: Script, options: dict[str, Any], stand_in: str, words: list[str]
+) -> None:
+    for token in "ab":
+        script.enqueue(token, **options)
+    script.claim(1)
+    script.cancel_running(1, keeps_turn=stand_in != "missing")
+    if stand_in == "ended":
+        script.log("removed", -1)
+    script.complete(2)
+    assert all(word in text for word, text in zip(words, script.findings(), strict=True))

@@ -34,7 +34,9 @@ def scenario(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Scenario:
 
 
 def add_child(scenario: Scenario, token: str, result: Any = True) -> None:
-    scenario.call("producer", "add_children", result, parent="p", children={token: CHILD_ID})
+    scenario.call(
+        "producer", "add_children", result, parent="p", children={token: CHILD_ID}, always=True
+    )
 
 
 def claim(scenario: Scenario, token: str, attempt: int = 1, at: int = NOW) -> None:
@@ -100,6 +102,31 @@ def test_a_parent_waits_for_a_later_child_only_if_it_was_added(
     run_parent(scenario)
     end(scenario, "later")
     assert scenario.findings() == ["parent p started before its child later had ended"] * early
+
+
+# -- Failed children
+
+
+@pytest.mark.parametrize(
+    ("by", "runs", "findings"),
+    [
+        ("ack", True, []),
+        ("ack", False, ["parent p is lost"]),
+        ("fail", False, []),
+        ("fail", True, ["parent p started although its child c had failed"]),
+        ("cancel", True, ["parent p started although its child c had failed"]),
+    ],
+)
+def test_a_parent_without_always_must_run_exactly_if_its_child_was_acked(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch, by: str, runs: bool, findings: list[str]
+) -> None:
+    scenario = Scenario(tmp_path, monkeypatch)
+    children = {"c": CHILD_ID}
+    scenario.call("producer", "add_children", True, parent="p", children=children, always=False)
+    end(scenario, "c", by)
+    if runs:
+        run_parent(scenario)
+    assert scenario.findings() == findings
 
 
 # -- Lost parents
@@ -193,6 +220,7 @@ def test_a_row_that_outlives_its_parent_is_reported(scenario: Scenario) -> None:
         ("a parent starts when one child has ended", "started before its child"),
         ("a dead child keeps its parent waiting", "was still live"),
         ("a cancelled child counts as acked", "showed no row"),
+        ("a parent runs after a failed child", "had failed"),
         ("the rows of children outlive their parent", "outlived its parent"),
     ],
 )
