@@ -41,7 +41,7 @@ BEGIN
     split_part(CASE WHEN f.rank <= 2 THEN f.error ELSE (
       SELECT a.error FROM alkstore._attempt a
       WHERE a.job_id = get_status.job_id AND a.error IS NOT NULL AND a.queue IS NOT DISTINCT FROM f.queue
-      ORDER BY a.attempt DESC LIMIT 1) END, E'\n', 1),
+      ORDER BY a.attempt DESC LIMIT 1) END, chr(10), 1),
     s.progress, CASE WHEN f.state = 'succeeded' THEN s.result END, CASE WHEN f.state = 'succeeded' THEN s.result_error END,
     b.state, b.total, b.remaining, b.succeeded, b.dead, b.cancelled
   INTO status

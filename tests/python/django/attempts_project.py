@@ -276,12 +276,12 @@ def deaths():
     queue = store.queue("default", visibility_timeout_s=1, max_attempts=1)
     killed = queue.enqueue({"task": "stable", "args": ["killed"]})
     queue.claim_one("killed worker")
-    work.using(expires_s=1).enqueue("expires")
+    work.after([work.using(expires_s=1).prepare("expires")]).enqueue("parent")
+    work.after([work.prepare("fails")], always=True).enqueue("reports")
     while queue.get_job(killed).condition == "processing" or not list(queue.dead_jobs()):
         queue.sweep_expired()
         time.sleep(0.05)
     work.using(max_attempts=3).enqueue("retries")
-    work.enqueue("fails")
     run_worker()
 
 

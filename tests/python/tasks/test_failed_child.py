@@ -15,11 +15,11 @@ def shop(engine_app):
     return declare(engine_app)
 
 
-def chain(shop, length):
-    """Return a step that fails, below `length` parents that alternate between two queues."""
+def chain(shop, length, queues=("reports", "parts")):
+    """Return a step that fails, below `length` parents that alternate between the queues."""
     step = shop.part.prepare(-1)
     for number in range(length):
-        step = shop.finish.using(queue=("reports", "parts")[number % 2]).after([step]).prepare()
+        step = shop.finish.using(queue=queues[number % len(queues)]).after([step]).prepare()
     return step
 
 
@@ -32,13 +32,18 @@ def test_the_parent_dies_with_the_first_line_of_its_childs_error(shop):
 
 
 @pytest.mark.parametrize("runner", ["drain", "burst"])
-def test_a_chain_dies_up_to_the_parent_with_always(shop, runner):
-    job_id = shop.finish.after([chain(shop, 8)], always=True).enqueue("last")
+@pytest.mark.parametrize(
+    "queues",
+    [("reports", "parts"), ("parts",), ("parts/tenant=a",)],
+    ids=["two queues", "one queue", "a tenant"],
+)
+def test_a_chain_dies_up_to_the_parent_with_always(shop, runner, queues):
+    job_id = shop.finish.after([chain(shop, 8, queues)], always=True).enqueue("last")
     if runner == "drain":
         drain(shop.app)
     else:
         shop.app.worker(burst=True, scheduler=False).run()
-    assert shop.log == [("last", [Child(job_id + 1, "parts", "dead")])]
+    assert shop.log == [("last", [Child(job_id + 1, queues[-1], "dead")])]
 
 
 def test_a_nested_batch_keeps_its_own_always(shop):

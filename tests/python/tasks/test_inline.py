@@ -65,7 +65,7 @@ def test_the_last_error_propagates_after_the_hook_and_the_parent(app, ran, note)
         raise {"key": KeyError, "fail": Fail, "snooze": Snooze(0)}[error]
 
     with pytest.raises(KeyError):
-        note.after([broken.prepare("key")]).enqueue("parent")
+        note.after([broken.prepare("key")], always=True).enqueue("parent")
     broken.enqueue("fail")
     broken.enqueue("snooze")
     assert ran == [1, 2, "parent", "dead", 1, "dead", 1]
