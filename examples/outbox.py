@@ -65,8 +65,10 @@ def run_worker(outbox: str, port: str, worker_id: str) -> None:
     stop = alkstore.StopToken.on_signals()
 
     def deliver(message: alkstore.JobHandle) -> None:
+        # A restored SQLite file uses IDs again, so the key also has the time.
+        key = f"{outbox}-{message.id}-{message.created_at.timestamp():.0f}"
         try:
-            post(int(port), f"{outbox}-{message.id}", message.payload_text)
+            post(int(port), key, message.payload_text)
         except (OSError, HTTPException) as error:
             raise alkstore.Retry(repr(error), delay_s=1) from error
 

@@ -17,11 +17,15 @@ AS $$
 DECLARE
   queue text COLLATE "C" := alkstore._check_public_name('queue', queue);
   worker_id text COLLATE "C" := alkstore._check_name('worker_id', worker_id);
+  snapshot refcursor := CASE WHEN instance IS NULL THEN alkstore._open_snapshot(queue) END;
 BEGIN
   capacity := coalesce(alkstore._check_option('capacity', capacity, 0), n, 1);
   RETURN QUERY
-  SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request) c
+  SELECT * FROM alkstore._claim(queue, worker_id, n, capacity, idle IS NOT FALSE, instance COLLATE "C", request, snapshot) c
   ORDER BY c.priority DESC NULLS LAST, c.run_at, c.job_id;
+  IF snapshot IS NOT NULL THEN
+    CLOSE snapshot;
+  END IF;
 END $$;
 COMMENT ON FUNCTION alkstore.claim_with_capacity(text, text, bigint, bigint, boolean, text, bigint) IS
 'Claims jobs like `claim`, for a worker that prefetches jobs or runs several at once. The batch ends before a job that

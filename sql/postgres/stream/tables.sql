@@ -107,7 +107,8 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
   IF event_offset < 0 OR event_offset > coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
-    PERFORM alkstore._advance_stream_sequences();  -- the offset may be valid and the sequence behind
+    -- The offset may be valid and the sequence behind (core/sequences.sql).
+    PERFORM alkstore._skip_lost_numbers(), alkstore._advance_stream_sequences();
     IF event_offset NOT BETWEEN 0 AND coalesce(pg_sequence_last_value('alkstore._place_event_offset_seq'::regclass), 0) THEN
       RAISE EXCEPTION 'invalid_option: % must be the offset of an event, or 0', name
         USING ERRCODE = 'AK003', HINT = format('The value is %s.', event_offset);

@@ -10,6 +10,8 @@ CITUS = """
     RETURNS void LANGUAGE sql AS 'INSERT INTO pg_dist_partition VALUES ($1, $2, $3)';
     CREATE FUNCTION pg_catalog.truncate_local_data_after_distributing_table(regclass)
     RETURNS void LANGUAGE sql AS '';
+    CREATE FUNCTION pg_catalog.citus_add_local_table_to_metadata(regclass)
+    RETURNS void LANGUAGE sql AS 'INSERT INTO pg_dist_partition VALUES ($1)';
     CREATE VIEW pg_catalog.pg_dist_shard AS
     SELECT logicalrelid, logicalrelid::oid::bigint AS shardid FROM pg_dist_partition;
     CREATE FUNCTION pg_catalog.get_shard_id_for_distribution_column(regclass)

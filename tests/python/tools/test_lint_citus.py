@@ -200,17 +200,19 @@ def test_a_ctid_from_an_earlier_statement_is_reported(rest, expected):
         f"n := coalesce(n, alkstore._pin_shard(n)); {LOCK}",
         f"BEGIN {PIN} EXCEPTION WHEN OTHERS THEN {LOCK} END;",
         "PERFORM alkstore._indirect();",
+        "DELETE FROM alkstore._job;",
+        "INSERT INTO alkstore._child VALUES (n);",
     ],
 )
 def test_a_public_function_must_pin_the_shard_first(body):
-    assert complaints(body, "f") == ["f.sql:1: f locks jobs before _pin_shard"]
+    assert complaints(body, "f") == ["f.sql:1: f locks or changes jobs before _pin_shard"]
     assert complaints(f"{PIN} {body}", "f") == []
 
 
-def test_reads_writes_and_locks_on_the_coordinator_need_no_pin():
+def test_reads_and_changes_on_the_coordinator_need_no_pin():
     body = """
     PERFORM FROM alkstore._child;
-    DELETE FROM alkstore._job;
+    DELETE FROM alkstore._schedule;
     PERFORM FROM alkstore._schedule FOR UPDATE;"""
     assert complaints(body, "f") == []
 

@@ -12,7 +12,8 @@ teardown { DROP VIEW ending, waking; }
 session listener
 step listen { DO $$ DECLARE queue text; BEGIN
   FOR queue IN TABLE ending UNION TABLE waking LOOP
-    EXECUTE format('LISTEN %I', alkstore.wake_channel(queue));
+    EXECUTE format('LISTEN %I', queue);
+    PERFORM alkstore.wake_channel(queue);
   END LOOP; END $$; }
 step hear   { SELECT; }
 teardown    { DISCARD ALL; }

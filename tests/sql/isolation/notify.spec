@@ -3,7 +3,8 @@
 setup { CALL reset(); }
 
 session listener
-step listen   { LISTEN c; }
+step listen   { DO $$ BEGIN EXECUTE format('LISTEN %I', alkstore.wake_channel('c')); PERFORM alkstore.mute('c'); END $$; }
+step guess    { LISTEN c; }
 step ask      { SELECT alkstore.wake_channel('c'); }
 step mute     { SELECT alkstore.mute('c'); }
 step hear     { SELECT; }
@@ -30,3 +31,5 @@ permutation listen begin send rollback hear
 permutation listen begin save send back commit hear
 # Wake-up notifications are sent only on request. The alkstore.notify setting turns them off, but does not affect messages.
 permutation listen enqueue hear ask enqueue hear mute silence enqueue send hear
+# The channel's plain name gets the wake-ups, but no messages.
+permutation guess ask send enqueue hear

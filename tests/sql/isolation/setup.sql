@@ -15,6 +15,9 @@ ALTER FUNCTION alkstore._wait_for_turn(text) SET lock_timeout = 0;
 -- Likewise for find_claims, whose timeout is tested in tests/python/sql/postgres/test_open_transactions.py.
 ALTER FUNCTION alkstore.find_claims(text, text, bigint, boolean) SET lock_timeout = 0;
 
+-- Makes the results of wake_channel the same in every run.
+SELECT setval('alkstore._channel_secret', 1);
+
 -- Empties the tables, restarts IDs at 1, and sets the clock to Unix time 1000000000.
 CREATE PROCEDURE public.reset()
 LANGUAGE sql

@@ -174,7 +174,9 @@ def test_a_refused_queue_leaves_no_extra_requests_behind(store: Store, pg_url: s
 def test_a_prefix_is_unmuted_when_its_backlog_ends(store, pg_url, monkeypatch, rounds):
     monkeypatch.setattr(_postgres_notifier, "_UNMUTE_AFTER_S", 3600)
     notifier, wanted = store._engine.notifier, frozenset({"q/tenant="})
-    notify = "SELECT pg_notify('q/tenant=', 'q/tenant=' || n) FROM generate_series(1, 2) n"
+    notify = """
+        SELECT pg_notify(alkstore._private_channel('q/tenant='), 'q/tenant=' || n)
+        FROM generate_series(1, 2) n"""
     with closing(connections.connect_background(connections.parameters(pg_url))) as connection:
         channels = _postgres_notifier._Channels(notifier, connection, "alkstore.")
         monkeypatch.setattr(channels, "_in_progress_xids", set)

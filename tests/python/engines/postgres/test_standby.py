@@ -28,6 +28,7 @@ from tests.python.helpers.workers import LONG_S, Gate, is_gone, running
 pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/operations/failover.md").read_text()
+SKIPPED = 100_000_000  # [restored-ids]
 LOOKS = [
     *(("doctor",), ("workers",), ("stats",), ("metrics",), ("jobs", "emails"), ("dead", "emails")),
     *(("get", "emails", "1"), ("schedules",), ("locks",), ("streams",)),
@@ -119,9 +120,10 @@ def test_committed_data_survives_a_synchronous_failover(store: Store, pair: Pair
     pair.promote()
     assert views(pair.standby) == before
     assert (done.ack(), held.ack()) == (False, True)
-    assert queue.enqueue(3) == 34  # PostgreSQL logs a sequence 32 values ahead
+    assert queue.enqueue(3) > SKIPPED
     store.stream("s").publish(3)
-    assert [(e.offset, e.payload) for e in store.stream("s").read("c")] == [(3, 2), (35, 3)]
+    old, new = store.stream("s").read("c")
+    assert (old.offset, old.payload, new.offset > SKIPPED, new.payload) == (3, 2, True, 3)
 
 
 @synchronous
@@ -139,10 +141,10 @@ def test_a_worker_continues_after_a_failover(
         until(lambda: is_gone(queue, 1))
         job_id = queue.enqueue(2)  # only a notification can reveal this job
         until(lambda: is_gone(queue, job_id))
-    assert gate.begun == [1, 34]
+    assert gate.begun == [1, job_id]
 
 
-def test_an_async_failover_loses_commits_and_reuses_their_ids(store: Store, pair: Pair) -> None:
+def test_an_async_failover_loses_commits_and_skips_their_ids(store: Store, pair: Pair) -> None:
     clock, queue = Clock(pair.url), store.queue("q")
     queue.enqueue_batch(["acked", "claimed"])
     [acked] = queue.claim_batch("old", 1)
@@ -155,34 +157,24 @@ def test_an_async_failover_loses_commits_and_reuses_their_ids(store: Store, pair
     pair.promote()
 
     assert store.acquire_lock("l", "new", 60)
-    assert queue.enqueue("new") == lost.id == 34
+    assert queue.enqueue("new") > SKIPPED
     again, new = queue.claim_batch("new", 99)
     assert (again.id, again.attempt) == (claimed.id, claimed.attempt) == (2, 1)
     assert (claimed.ack(), again.ack()) == (True, False)
-    assert (lost.ack(), new.ack()) == (True, False)  # advancing the sequences prevents this
+    assert (lost.ack(), new.ack()) == (False, True)
     clock.advance(301)
     assert [(job.payload, job.attempt) for job in queue.claim_batch("new", 99)] == [("acked", 2)]
 
 
-def test_advancing_the_sequences_prevents_reused_ids(store: Store, pair: Pair, gate: Gate) -> None:
-    queue, stream = store.queue("q"), store.stream("s")
-    promotion, then, rest = shown("sql", pair).partition("\nSET ")
+def test_a_reader_with_a_lost_offset_gets_the_new_events(store: Store, pair: Pair) -> None:
+    stream = store.stream("s")
+    stream.publish("kept")
+    until(lambda: pair.standby.sql("SELECT count(*) FROM alkstore.streams") == "1")
     pair.fall_behind()
-    queue.enqueue("lost")
-    stream.publish("lost")
+    stream.publish_batch(["lost"] * 50)
     offset = stream.last_offset()
-    with running(store, {"q": gate}):
-        until(lambda: gate.begun)
-        pair.crash()
-        pair.standby.sql(promotion)
-        with pytest.raises(Unavailable, match="read-only"):
-            queue.enqueue("too early")
-        pair.standby.sql(then + rest)
-        until(lambda: pair.standby.sql("SHOW transaction_read_only") == "off")
-        queue.enqueue("new")
-        [new] = queue.claim_batch("another", 1)
-        gate.open()
-    assert (new.id, new.ack()) == (1_000_000_002, True)
+    pair.crash()
+    pair.promote()
     stream.publish("new")
     assert [event.payload for event in stream.read_after(offset)] == ["new"]
 
@@ -191,7 +183,7 @@ def test_advancing_the_sequences_prevents_reused_ids(store: Store, pair: Pair, g
 def test_a_stream_consumer_rewinds_after_a_failover_loses_events(
     store: Store, pair: Pair, monkeypatch: pytest.MonkeyPatch, finds_it_away: bool, new: int
 ) -> None:
-    """The consumer's offset now belongs to another event, or to none."""
+    """The consumer's offset now belongs to no event."""
     monkeypatch.setattr(stream_consumer, "_SAVE_INTERVAL_S", LONG_S)
     monkeypatch.setattr(stream_consumer, "_LOCK_TTL_S", LONG_S)
     stream, published = store.stream("s"), threading.Event()

@@ -19,6 +19,8 @@ from tests.python.helpers.every_call import Calls, make_every_call
 
 pytestmark = pytest.mark.slow
 
+SKIPPED = range(100_000_009, 200_000_009)  # [restored-ids] after the last ID, 8
+
 
 @pytest.fixture(scope="module")
 def other() -> Iterator[Server]:
@@ -153,7 +155,7 @@ def test_a_data_only_dump_restores_every_row_and_sequence(
         move(empty_pg_url, other, tmp_path / "dump", kind, "--data-only")
         assert contents(restored, schema) == contents(source, schema)
         call = Calls(restored, schema)
-        assert call("enqueue", "r", "9") == 9
+        assert call("enqueue", "r", "9") in SKIPPED
         assert_streams_go_on(call)
 
 
@@ -174,7 +176,7 @@ def test_a_full_dump_restores_the_data_and_the_schema(
         assert len(contents(restored, schema)["jobs"]) == 6
         call = Calls(restored, schema)
         assert call("version") == SCHEMA_VERSION
-        assert call("enqueue", "r", "9") == 9  # 8 was the last
+        assert call("enqueue", "r", "9") in SKIPPED
         assert call("ack", "q", 3, 1) is True  # the claim is still valid after the restore
         assert_streams_go_on(call)
         make_every_call(restored, schema)
@@ -220,4 +222,4 @@ def test_a_data_only_dump_restores_into_a_new_installation(
         install(restored, schema)
         move(empty_pg_url, other, tmp_path / "dump", "custom", "--data-only")
         assert contents(restored, schema) == contents(source, schema)
-        assert Calls(restored, schema)("enqueue", "r", "9") == 9
+        assert Calls(restored, schema)("enqueue", "r", "9") in SKIPPED

@@ -99,7 +99,8 @@ def test_the_documented_step_advances_the_sequences(old: DoctorDatabase, new: st
         for (statement,) in old.run(query):
             connection.execute(statement)
         assert connection.execute(BEHIND).fetchall() == []
-        assert connection.execute("SELECT alkstore.enqueue('q', '1')").fetchall() == [(3,)]
+        [(job_id,)] = connection.execute("SELECT alkstore.enqueue('q', '1')")
+        assert job_id > 100_000_000  # [restored-ids]
 
 
 def test_limits_are_replicated(new: str) -> None:

@@ -15,8 +15,8 @@ A, B = "q/tenant=a", "q/tenant=b"
 @pytest.fixture
 def listener(pg_url):
     with psycopg.connect(pg_url, autocommit=True) as connection:
-        connection.execute("""LISTEN "q/tenant="; LISTEN done""")
-        connection.execute("SELECT alkstore.wake_channel('q/tenant=')")
+        [(channel,)] = connection.execute("SELECT alkstore.wake_channel('q/tenant=')")
+        connection.execute(f"LISTEN {channel}; LISTEN done")
         yield connection
 
 

@@ -58,6 +58,7 @@ SELECT is(
     FROM functions f
     CROSS JOIN LATERAL regexp_matches(f.source, '((?:alkstore\.)?\w+)\s*\(', 'g') m
     JOIN callable c ON c.name = m[1] AND c.volatility > f.volatility
+    WHERE f.name NOT IN ('_open_snapshot', '_visible_jobs', 'read_stream')  -- these keep their caller's snapshot
     ORDER BY 1),
   '{}', '[lint] no function is declared less volatile than a function that it calls');
 SELECT is(
@@ -103,11 +104,12 @@ SELECT is(
   ARRAY(
     SELECT c.relkind::text || ' ' || c.relname FROM pg_class c
     WHERE c.relnamespace = 'alkstore'::regnamespace AND c.relkind IN ('r', 'S', 'm', 'p', 'f') ORDER BY 1),
-  ARRAY['S _event_batch_id_seq', 'S _job_id_seq', 'S _place_event_offset_seq', 'r _activity', 'r _attempt', 'r _backlog_sample',
+  ARRAY['S _channel_secret', 'S _event_batch_id_seq', 'S _job_id_seq', 'S _origin', 'S _place_event_offset_seq',
+    'r _activity', 'r _attempt', 'r _backlog_sample',
     'r _batch', 'r _batch_tally', 'r _child', 'r _consumer', 'r _dead_job', 'r _deletion_scan', 'r _ended_batch',
     'r _event', 'r _idempotency_key', 'r _job', 'r _keyed_job', 'r _lock', 'r _paused_queue', 'r _place', 'r _planned_run', 'r _queue_limit',
     'r _queue_setting', 'r _receipt', 'r _schedule', 'r _schedule_detail', 'r _schedule_state', 'r _setting', 'r _status',
-    'r _task_activity', 'r _turn'],
+    'r _task_activity', 'r _turn', 'r _two_phase'],
   '[lint] the schema has exactly the tables and sequences that a dump must include');
 
 SELECT * FROM finish();
