@@ -322,7 +322,7 @@ def _in_batches(
 
     def commit(batch: list[T]) -> list[int]:
         while batch:
-            with suppress(_Changed), store.transaction() as tx:
+            with suppress(_Changed), store._transaction() as tx:
                 return change(batch, tx)
         return []
 
