@@ -16,7 +16,8 @@ from tests.python.helpers.workers import LONG_S, is_gone, locked, record, runnin
 
 def add_parent(queue, child_queue, **child_options):
     parent = queue.enqueue("parent")
-    queue.add_children(parent, child_queue.name, [child_queue.enqueue("child", **child_options)])
+    child = child_queue.enqueue("child", **child_options)
+    queue.add_children(parent, child_queue.name, [child], always=True)
     return parent
 
 
