@@ -22,12 +22,14 @@ def run_anyway(store: Store, queue: str, job_id: int) -> bool:
     """Revive a dead parent, and give its batch `always`. It still waits for its live children.
 
     `queue` is the stored name, with any tenant. Returns False and changes nothing if the job is not
-    a dead parent of that queue.
+    a dead parent of that queue. A router refuses the transaction.
     """
     if "outbox" in queue_argument(queue):  # its jobs cannot have children
         return False
     parents = store.queue(queue)
+    if parents.get_progress(job_id).state is None:
+        return False
     with store.transaction() as tx:
-        if parents.get_progress(job_id, tx=tx).state is None or not parents.revive([job_id], tx=tx):
+        if not parents.revive([job_id], tx=tx):
             return False
         return parents.add_children(job_id, queue, [], always=True, tx=tx)

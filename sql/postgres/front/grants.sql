@@ -104,7 +104,7 @@ BEGIN
     SELECT concat(
       (SELECT string_agg(format('GRANT EXECUTE ON FUNCTION %s TO %s; ', n.oid::regprocedure, a.grantee::regrole), '')
        FROM aclexplode(o.proacl) a),
-      CASE WHEN o.proname !~ 'sweep_expired$|^release$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
+      CASE WHEN o.proname !~ 'sweep_expired$|^(release|add_children)$' THEN 'DROP FUNCTION ' || o.oid::regprocedure::text END)  -- these keep both overloads
     FROM pg_proc o JOIN pg_proc n ON (n.pronamespace, n.proname) = (o.pronamespace, o.proname) AND n.pronargs > o.pronargs
     WHERE o.pronamespace IN ('alkstore'::regnamespace, 'alkstore_front'::regnamespace)
   LOOP

@@ -174,6 +174,20 @@ def test_a_schedule_moves_to_the_shard_of_its_queue_and_keeps_its_next_run(
     assert names == [[], [("s",)]]
 
 
+@pytest.mark.parametrize("spec", ["@every 1m", "@every 1h"])
+@pytest.mark.parametrize("queue", QUEUES[:2])
+def test_a_change_of_the_interval_or_shard_keeps_the_due_run(
+    pg_url: str, spec: str, queue: str
+) -> None:
+    clock = Clock(pg_url)
+    with alkstore.open(pg_url) as store:
+        store.schedule("s", "@every 1m", QUEUES[0], 1)
+        clock.advance(70)
+        store.schedule("s", spec, queue, 1)
+        store.fire_schedules()
+    assert rows(pg_url, "SELECT queue, run_at FROM alkstore.jobs") == [(QUEUES[0], after(60))]
+
+
 def test_a_timestamp_is_routed_unchanged_under_any_datestyle_and_time_zone(pg_url: str) -> None:
     style = "SET datestyle = 'SQL, DMY'; SET timezone = 'Asia/Kolkata'"
     rows(pg_url, f"{style}; SELECT alkstore.enqueue('q', '1', run_at => '2030-01-02 00:00Z')")
@@ -463,7 +477,7 @@ def test_a_batch_is_created_on_its_shard_and_runs_through_the_router(
         parent, child = queue.enqueue_batch(["parent", "child"])
         with pytest.raises(alkstore.InvalidOption, match="a router does not support batches"):
             queue.add_children(parent, "a", [child])
-        assert shard.queue("a").add_children(parent, "a", [child])
+        assert shard.queue("a").add_children(parent, "a", [child], always=True)
         assert [job.fail() for job in queue.claim_batch("w", 2)] == [True]
         assert queue.claim_one("w").children() == [(child, "a", "dead")]
     with psycopg.connect(pg_url) as connection:
