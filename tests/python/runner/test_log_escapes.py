@@ -133,6 +133,21 @@ def test_the_work_command_escapes_the_error_that_it_logs(store, target):
     assert line.endswith("exit status 1: \\x1b[2J\n")
 
 
+def test_a_huge_error_is_cut_and_keeps_its_ends_frames_and_cause(engine, caplog):
+    text = "start" + "\a" * 100 + "x" * 1_000_000 + "end"
+    try:
+        raise ValueError(text) from KeyError("the cause" + text)
+    except ValueError as error:
+        logging.getLogger("alkstore").warning("job %d: %s", 1, error, exc_info=error)
+    [record] = caplog.records
+    message = record.getMessage()
+    assert 65_000 < len(message) <= 65_536
+    assert (message[:16], message[-4:]) == ("job 1: start\\x07", "xend")
+    assert len(record.exc_text) <= 65_536
+    for part in "KeyError: 'the cause", "raise ValueError(text)", "ValueError: start", "[...]":
+        assert part in record.exc_text
+
+
 def test_error_reporters_get_the_exception_and_the_template(engine, caplog):
     inner = ValueError()
     inner.add_note("note\x9b")
