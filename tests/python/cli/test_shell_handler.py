@@ -88,6 +88,12 @@ def test_the_log_shows_the_job_and_exit_status_of_a_failed_command(
     ]
 
 
+def test_an_error_continues_after_a_nul(store: Store) -> None:
+    job = dead_job(store, "head -c 50000 /dev/zero >&2; echo disk full >&2; exit 1")
+    assert job.last_error is not None
+    assert job.last_error.endswith("\\0\\0disk full")
+
+
 @on_sqlite
 def test_a_long_error_is_truncated_at_the_start(store: Store) -> None:
     job = dead_job(store, "head -c 200000 /dev/zero | tr '\\0' x >&2; echo the end >&2; exit 1")

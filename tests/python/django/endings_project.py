@@ -334,6 +334,7 @@ def run_failing_lifespan():
 def main():
     logging.basicConfig(level=logging.INFO)
     logging.getLogger("alkstore").addHandler(Log())
+    time_limits._RETRY_AFTER_S = 0
     maintenance._JOIN_TIMEOUT_S = executor._REPLY_S = LONG_S
     dispatcher._CANCEL_CHECK_S = 3600  # a heartbeat would race with the endings
     (run_failing_lifespan if HAS_LIFESPAN else run_stops if HAS_STOPS else run_endings)()

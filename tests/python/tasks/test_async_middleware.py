@@ -72,7 +72,8 @@ def test_a_sync_enqueue_in_async_code_cannot_run_async_middleware(app):
 
 @pytest.mark.slow
 @pytest.mark.parametrize("kind", ["coroutine", "thread"])
-def test_middleware_sees_a_time_limit_as_a_timeout_error(app, kind):
+def test_middleware_sees_a_time_limit_as_a_timeout_error(app, kind, monkeypatch):
+    monkeypatch.setattr("alkstore.worker.time_limits._RETRY_AFTER_S", 0)
     errors, may_return = [], threading.Event()
 
     @app.use

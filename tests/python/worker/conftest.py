@@ -6,6 +6,7 @@ import shutil
 import pytest
 
 import alkstore
+from alkstore.worker import time_limits
 from tests.python.helpers import once_handlers, process_handlers
 
 
@@ -24,6 +25,12 @@ def executor(request, tmp_path, monkeypatch):
     once_handlers.may_return.clear()
     yield once_handlers.EXECUTORS[request.param]
     once_handlers.may_return.set()
+
+
+@pytest.fixture
+def gives_up_at_once(monkeypatch):
+    """Retry the job of a handler that cannot be stopped as soon as it is overdue."""
+    monkeypatch.setattr(time_limits, "_RETRY_AFTER_S", 0)
 
 
 @pytest.fixture(params=["asyncio", "uvloop"])

@@ -12,6 +12,8 @@ from alkstore.worker import dispatcher, time_limits
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Gate, Running, is_gone, record, running, warnings
 
+pytestmark = pytest.mark.usefixtures("gives_up_at_once")
+
 HOLDS = "still holds the lock 'nightly'"
 
 

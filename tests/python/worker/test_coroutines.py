@@ -329,6 +329,7 @@ def test_a_timed_out_async_handler_is_cancelled_and_its_job_retried(
 
 
 @pytest.mark.slow
+@pytest.mark.usefixtures("gives_up_at_once")
 def test_the_job_of_an_uninterruptible_handler_is_retried_after_the_timeout(
     store: Store, either: Either, gate: Gate, caplog: pytest.LogCaptureFixture
 ) -> None:
@@ -350,7 +351,7 @@ def test_the_job_of_an_uninterruptible_handler_is_retried_after_the_timeout(
         gate.open()
     error = "TimeoutError: the handler took longer than 0.5 s"
     assert [record(plain, first).retry_error, record(awaited, blocking).retry_error] == [error] * 2
-    assert sorted(each for each in warnings(caplog) if "event loop is blocked" not in each) == [
+    assert sorted(each for each in warnings(caplog) if ", attempt " in each) == [
         f"job {first} in queue 'plain', attempt 1: the handler raised an exception",
         f"job {blocking} in queue 'awaited', attempt 1: the handler raised an exception",
     ]
@@ -501,7 +502,7 @@ def test_event_loop_shutdown_releases_jobs_before_the_store_closes(target, clean
 
     async def work() -> None:
         async with alkstore.open_async(target) as store:
-            await store.queue("q", max_attempts=1).enqueue_batch(range(5))
+            await store.queue("q").enqueue_batch(range(5))
             await Worker(store, {"q": handle}, concurrency=5).run()
 
     async def main() -> None:

@@ -1,8 +1,10 @@
 """Handlers that outlast their time limit and cannot be interrupted."""
 
+import asyncio
+
 import pytest
 
-from alkstore import WorkerStalled
+from alkstore import Fail, WorkerStalled
 from alkstore.worker import HandlerLookup, Route, dispatcher, time_limits
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
@@ -10,6 +12,7 @@ from tests.python.helpers.workers import (
     is_gone,
     record,
     running,
+    settled,
     until_heartbeat,
     warnings,
 )
@@ -28,7 +31,61 @@ def hanging(gate, done):
     return {"q": HandlerLookup(lambda job: routes.get(job.payload, other))}
 
 
-def test_hung_threads_are_replaced(local, gate):
+@pytest.mark.parametrize("fails", [False, True])
+def test_a_slow_thread_keeps_its_claim_and_its_outcome_counts(store, gate, caplog, fails):
+    def send(job):
+        gate(job)
+        if fails:
+            raise Fail("no such address")
+
+    queue, done = store.queue("q", backoff_base_s=0, visibility_timeout_s=6), []
+    slow = queue.enqueue("hang")
+    with running(store, hanging(send, done)):
+        until(lambda: warnings(caplog))
+        other = queue.enqueue("other")
+        until(lambda: is_gone(queue, other))
+        until_heartbeat(queue, slow)
+        gate.open()
+        until(settled(queue, slow))
+    assert gate.begun == [slow]
+    assert [job.last_error for job in queue.dead_jobs()] == ["no such address"] * fails
+    assert is_gone(queue, slow) != fails
+    assert warnings(caplog)[0] == (
+        f"job {slow} in queue 'q': the handler took longer than 0.05 s; "
+        "the job keeps its claim for up to 300 s more"
+    )
+
+
+def test_a_coroutine_that_ignores_its_cancellation_is_replaced(local, gate):
+    async def stubborn(job):
+        sent = asyncio.create_task(asyncio.to_thread(gate, job))
+        try:
+            await asyncio.shield(sent)
+        except asyncio.CancelledError:
+            await sent
+
+    queue = local.queue("q")
+    slow, other = queue.enqueue_batch(["hang", "other"])
+    with running(local, hanging(stubborn, [])):
+        until(lambda: is_gone(queue, other))
+        gate.open()
+        until(lambda: is_gone(queue, slow))
+    assert gate.begun == [slow]
+
+
+def test_an_overdue_attempt_fails_at_shutdown(local, gate, caplog):
+    queue = local.queue("q")
+    slow = queue.enqueue("hang")
+    with running(local, hanging(gate, []), drain_s=0):
+        until(lambda: warnings(caplog))
+    job = record(queue, slow)
+    assert (job.state, job.released) == ("pending", 0)
+    assert job.retry_error == "TimeoutError: the handler took longer than 0.05 s"
+
+
+def test_hung_threads_are_given_up_without_ending_the_worker(local, gate, monkeypatch):
+    monkeypatch.setattr(time_limits, "_RETRY_AFTER_S", 0.1)
+    monkeypatch.setattr(time_limits, "_ANY_BLOCKED_S", 0.1)
     queue, done = local.queue("q", backoff_base_s=0), []
     hung = queue.enqueue("hang")
     with running(local, hanging(gate, done)):
@@ -40,7 +97,7 @@ def test_hung_threads_are_replaced(local, gate):
     assert record(queue, hung).last_error == "TimeoutError: the handler took longer than 0.05 s"
 
 
-def test_a_hung_handler_blocks_only_its_serial_key(store, gate, caplog):
+def test_a_hung_handler_blocks_only_its_serial_key(store, gate, caplog, gives_up_at_once):
     queue, done = store.queue("q", backoff_base_s=0, visibility_timeout_s=6), []
     slow, following = queue.enqueue_batch(["hang", "next"], serial_key="customer 7")
     with running(store, hanging(gate, done)):

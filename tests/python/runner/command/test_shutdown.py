@@ -7,6 +7,7 @@ import subprocess
 import pytest
 
 from tests.harness.processes import is_alive
+from tests.python.helpers.platforms import needs_linux
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.slow
@@ -52,7 +53,7 @@ def test_sighup_stays_ignored_under_nohup(project, options):
 @pytest.mark.parametrize("number", [signal.SIGTERM, signal.SIGINT, signal.SIGHUP])
 def test_a_job_is_released_if_the_stop_also_ends_its_command(project, number):
     script = "mkfifo pipe; echo armed >text; exec cat text pipe"
-    killed = project.enqueue("run", script, max_attempts=1)
+    killed = project.enqueue("run", script)
     script = "trap '' TERM INT HUP; echo armed; until test -e go; do sleep 0.01; done; exit 1"
     failed = project.enqueue("run", script, max_attempts=1)
     worker = project.start("--concurrency", "2", prefix=DEFAULT_SIGHUP)
@@ -94,6 +95,50 @@ def test_the_process_exits_after_releasing_a_job(project, task, drain):
     worker.ctrl_c()
     assert worker.status() == 0
     assert project.store.queue("default").get_job(job_id).state == "pending"
+
+
+@needs_linux("/proc")
+@pytest.mark.parametrize("task", ["run", "arun"])
+def test_a_tasks_command_is_killed_before_its_job_is_released(project, task):
+    """The lifespan's cleanup holds up the exit, and its own subprocess must still be there."""
+    project.write(
+        "@app.task(name='arun')\n"
+        "async def arun(script: str):\n"
+        "    await (await asyncio.create_subprocess_shell(script)).wait()\n"
+        "@app.lifespan\n"
+        "def sidecar():\n"
+        "    process = subprocess.Popen(['sleep', '600'])\n"
+        "    yield\n"
+        "    wait_for('go')\n"
+        "    print('sidecar:', process.poll())\n"
+        "    process.kill()\n"
+    )
+    job_id = project.enqueue(task, "sleep 600 & echo $$ $!; wait")
+    worker = project.start("--drain-s", "0")
+    pids = [*map(int, until(lambda: worker.output.split()))]
+    worker.process.terminate()
+    until(lambda: project.store.queue("default").get_job(job_id).state == "pending")
+    until(lambda: not any(map(is_alive, pids)))
+    (project.directory / "go").touch()
+    assert worker.status() == 0
+    assert "sidecar: None" in worker.output
+
+
+@needs_linux("/proc")
+def test_shared_memory_is_freed_after_a_forced_exit(project):
+    project.write(
+        "from multiprocessing.shared_memory import SharedMemory\n"
+        "@app.task(name='share')\n"
+        "def share():\n"
+        "    print((memory := SharedMemory(create=True, size=1)).name)\n"
+        "    block()\n"
+    )
+    project.enqueue("share")
+    worker = project.start("--drain-s", "100ms")
+    worker.wait_for("blocked")
+    worker.process.terminate()
+    assert worker.status() == 0
+    until(lambda: not os.path.exists(f"/dev/shm/{worker.output.split()[0]}"))
 
 
 def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
