@@ -105,13 +105,14 @@ def test_resuming_the_base_queue_starts_its_tenants(store, work):
 
 
 def test_invalid_payloads_are_ignored(store, work, sql, caplog):
-    jobs = []
+    jobs, notify = [], "SELECT pg_notify(alkstore._private_channel(%s), %s)"
     for queue in ("other", "other/tenant=a"):
         store.queue(queue).enqueue("not ours")
     with work(jobs.append):
         for payload in ("other", "other/tenant=a", "q/tenant=", "q/tenant=" + "é" * 124, "{}"):
-            sql("SELECT pg_notify('q/tenant=', %s)", [payload])
-        sql("SELECT pg_notify('q/tenant=', 'q/tenant=without jobs'), pg_notify('q', 'qq')")
+            sql(notify, ["q/tenant=", payload])
+        sql(notify, ["q/tenant=", "q/tenant=without jobs"])
+        sql(notify, ["q", "qq"])
         store.queue("q").tenant("a").enqueue(1)
         until(lambda: jobs)
     assert [job.payload for job in jobs] == [1]
