@@ -33,6 +33,8 @@ CITUS = """
     EXCEPTION WHEN OTHERS THEN
       RETURN QUERY SELECT 'node', 5432, false, SQLERRM;
     END $$;
+    CREATE FUNCTION pg_catalog.create_distributed_function(regprocedure)
+    RETURNS void LANGUAGE sql AS '';
     CREATE TABLE delegated (function regprocedure, key text, beside text, forced boolean);
     CREATE FUNCTION pg_catalog.create_distributed_function(
       regprocedure, text, colocate_with text, force_delegation boolean)

@@ -82,6 +82,12 @@ class Cluster:
     @contextmanager
     def installed_before_citus(self, version=None):
         """Like `installed`, in a new database that gets Citus only after alkstore."""
+        with self.new_database() as (later, add_citus), later.installed(version, add_citus) as site:
+            yield site
+
+    @contextmanager
+    def new_database(self):
+        """Yield the cluster with a new database on each server, and a function that adds Citus."""
         url = urlsplit(self.url)._replace(path=f"/{self.prefix}").geturl()
         primaries = """
             SELECT nodename, nodeport FROM pg_dist_node
@@ -105,8 +111,7 @@ class Cluster:
             later = copy(self)  # All databases share the roles.
             later.url, later.admin = url, stack.enter_context(psycopg.connect(url, autocommit=True))
             later.admin.execute(f"GRANT CREATE ON DATABASE {self.prefix} TO {self.prefix}_owner")
-            with later.installed(version, add_citus if CITUS_URL else later.add_stand_ins) as site:
-                yield site
+            yield later, add_citus if CITUS_URL else later.add_stand_ins
 
     def add_stand_ins(self):
         self.admin.execute(CITUS)
@@ -151,7 +156,7 @@ class Site:
     def moved_tables(self):
         names = "SELECT logicalrelid::text FROM pg_dist_partition"
         tables = [name.partition(".") for (name,) in self.cluster.admin.execute(names)]
-        return {table for schema, _, table in tables if schema == self.schema}
+        return {table for schema, _, table in tables if schema == self.schema} - {"_two_phase"}
 
 
 @contextmanager

@@ -31,7 +31,8 @@ def test_the_job_tables_are_moved_to_one_node_only_once(empty_pg_url: str) -> No
         connection.execute(CITUS)
         for _ in range(2):
             run(f"cd {ROOT} && {example('sh', 'citus.sql')} {empty_pg_url}")
-        moved = connection.execute("TABLE pg_dist_partition").fetchall()
+        *moved, local = connection.execute("TABLE pg_dist_partition")
+        assert local == ("mail._two_phase", None, None)
         assert moved == [
             ("mail._job", None, "none"),
             ("mail._dead_job", None, "mail._job"),
@@ -87,7 +88,8 @@ def cluster():
 def test_the_routing_function_is_delegated_and_private(cluster):
     with psycopg.connect(cluster) as connection:
         assert connection.execute("TABLE pg_dist_partition").fetchall() == [
-            ("alkstore_nodes.route", "route", "none")
+            ("alkstore_nodes.route", "route", "none"),
+            ("alkstore_nodes.two_phase", None, None),
         ]
         assert connection.execute(
             "SELECT DISTINCT key, beside, forced,"
@@ -131,6 +133,12 @@ def test_a_routed_enqueue_passes_on_every_option(cluster, when):
         )
         connection.rollback()
     assert routed == plain
+
+
+def test_a_routed_enqueue_needs_a_route(cluster):
+    refused = pytest.raises(psycopg.Error, match="invalid_name: route must not be NULL")
+    with psycopg.connect(cluster) as connection, refused:
+        connection.execute("SELECT alkstore_nodes.enqueue(NULL, 'q', '1')")
 
 
 def test_the_script_refuses_a_database_without_citus(pg_url):
