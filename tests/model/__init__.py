@@ -8,7 +8,7 @@ failure to a short sequence of steps.
 
 The model:
 
-    reference       queues and the job life cycle
+    reference       queues and the job life cycle, with batches and the stand-ins of removed jobs
     job             one job and its derived properties
     history         records of attempts, and notices of dead jobs
     limits          the concurrency and rate limits of one queue

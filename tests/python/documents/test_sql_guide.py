@@ -166,12 +166,14 @@ def test_no_parent_starts_between_the_steps(reports, store, engine, target):
     assert count(store, engine, "true") == 0
 
 
-def test_cancelling_the_children_starts_the_parent_unless_it_is_paused(reports, store):
+def test_cancelling_the_children_ends_the_parent_unless_it_is_paused(reports, store):
     reports.pause()
     assert all(map(store.queue("parts").cancel, (3, 4)))
     assert claim(store, "reports") == []
+    assert reports.get_job(2).state == "pending"
     reports.resume()
-    assert [job.id for job in claim(store, "reports")] == [2]
+    assert claim(store, "reports") == []
+    assert reports.get_job(2).last_error == "job 4 is cancelled"
 
 
 def test_cancelling_the_parent_leaves_its_children(reports, check, store, engine):
@@ -180,8 +182,9 @@ def test_cancelling_the_parent_leaves_its_children(reports, check, store, engine
     assert count(store, engine, "true") == 3
 
 
-def test_cancelling_the_inner_batch_starts_the_outer_parent(reports, check, store):
+def test_cancelling_the_inner_batch_ends_the_outer_parent(reports, check, store):
     check(CANCEL_BATCH.replace("'reports', 1", "'reports', 2").replace("-- 4|", "-- 3|"))
     assert is_gone(store.queue("parts"), 3, 4)
     assert [child.outcome for child in reports.get_children(1)] == ["cancelled"]
-    assert [job.id for job in claim(store, "reports")] == [1]
+    assert claim(store, "reports") == []
+    assert reports.get_job(1).last_error == "job 2 is cancelled"

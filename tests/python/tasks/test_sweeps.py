@@ -29,7 +29,7 @@ def enqueue_batch(app, tenant=None, **child_options):
     runs = []
     parent = app.task(lambda: runs.append("parent"), name="parent", queue="a")
     child = app.task(lambda: runs.append("child"), name="child", queue="b", **child_options)
-    parent.using(tenant=tenant).after([child.using(tenant=tenant).prepare()]).enqueue()
+    parent.using(tenant=tenant).after([child.using(tenant=tenant).prepare()], always=True).enqueue()
     return runs
 
 
