@@ -131,7 +131,10 @@ def test_the_last_check_in_includes_attempts_that_were_not_aggregated_yet(
 
 @pytest.mark.slow
 @on_sqlite
-def test_a_timed_out_handler_is_counted_once(store: Store, activity: Rows, gate: Gate) -> None:
+def test_a_timed_out_handler_is_counted_once(
+    store: Store, activity: Rows, gate: Gate, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr("alkstore.worker.time_limits._RETRY_AFTER_S", 0)
     queue = store.queue("q", max_attempts=1)
     job_id = queue.enqueue(1)
     with running(store, {"q": gate}, timeout_s=0.01):

@@ -84,7 +84,7 @@ async def anyio_group():
             group.cancel_scope.cancel()
 
 
-@app.task(name="use", max_attempts=1)
+@app.task(name="use", max_attempts=2, backoff_base_s=600)
 def use(failures: int = 0, hangs: bool = False):
     """The lifespan fails during the job's first `failures` runs."""
     if current_job().attempt <= failures:
@@ -95,7 +95,7 @@ def use(failures: int = 0, hangs: bool = False):
         note("used")
 
 
-@app.task(name="use_async", max_attempts=1)
+@app.task(name="use_async", max_attempts=2, backoff_base_s=600)
 async def use_async(failures: int = 0, hangs: bool = False):
     await asyncio.to_thread(use, failures, hangs)
     if state.closed.is_set():

@@ -33,6 +33,8 @@ TASKS = {"default": {"BACKEND": "alkstore.django.tasks.AlkstoreBackend"}}
 TASKS = """
 import asyncio, os, time
 from alkstore import Fail, Retry
+from alkstore.worker import time_limits
+time_limits._RETRY_AFTER_S = 0
 @task()
 def raises(): raise ValueError("no route")
 @task()
@@ -65,6 +67,7 @@ def check_log(store, folder, command):
     command = [sys.executable, "-m", *command, "--burst"]
     log = subprocess.run(command, cwd=folder, capture_output=True, text=True, timeout=100).stderr
     messages = re.split(r"^\d{4}-\S+ \S+ ", log, flags=re.MULTILINE)
+    messages = [each for each in messages if "the job keeps its claim" not in each]
     for name, job_id in ids.items():
         found = [each for each in messages if re.search(rf"(job |id=){job_id}\b", each)]
         assert len(found) == 1, log

@@ -77,8 +77,9 @@ def test_a_sync_job_that_fails_after_the_lifespan_is_released():
 
 
 @pytest.mark.slow
-def test_a_thread_that_times_out_after_the_lifespan_is_released(store):
-    queue, may_end = store.queue("q", max_attempts=1), threading.Event()
+def test_a_thread_that_times_out_after_the_lifespan_is_released(store, monkeypatch):
+    monkeypatch.setattr("alkstore.worker.time_limits._RETRY_AFTER_S", 0)
+    queue, may_end = store.queue("q"), threading.Event()
 
     def hang(job):
         state.loop.call_soon_threadsafe(state.may_fail.set)
@@ -88,7 +89,7 @@ def test_a_thread_that_times_out_after_the_lifespan_is_released(store):
     with pytest.raises(AlkstoreError, match=FAILURE):
         Worker(store, {queue: hang}, lifespan=lifespan_app.asyncio_group, timeout_s=0.5).run()
     may_end.set()
-    assert enqueued(store, queue) == [{}]
+    assert [(job.state, job.released) for job in queue.live_jobs()] == [("pending", 1)]
 
 
 @pytest.mark.slow

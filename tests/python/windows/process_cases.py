@@ -213,7 +213,7 @@ class App(Cases, unittest.TestCase):
         self.expect_drain("ctrl-break")
 
     def test_the_end_of_the_drain_interrupts_a_task_and_releases_its_job(self):
-        job_id = self.enqueue("sleep")
+        job_id = self.queue.enqueue({"task": "shop.tasks.sleep"}, max_attempts=2)
         self.work("--drain-s=0", "--cleanup-s=60", processes=2)
         self.wait_for("sleeping")
         self.enqueue("press", "ctrl-c")

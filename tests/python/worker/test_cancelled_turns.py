@@ -3,6 +3,7 @@
 import pytest
 
 from alkstore import StopToken
+from alkstore.calls import FETCH_BYTES
 from alkstore.consume import claimed_job
 from alkstore.consume import queue as consume
 from alkstore.worker import dispatcher
@@ -89,7 +90,7 @@ def test_a_consume_loop_that_drops_a_cancelled_job_frees_the_turn(store):
 
 @pytest.mark.parametrize("consumer", ["worker", "consume", "claim_one"])
 def test_a_cancel_before_the_payload_is_fetched_frees_the_turn(local, monkeypatch, consumer):
-    queue, first, second = two_jobs(local, payloads=["x" * 2_000_000, "next"])
+    queue, first, second = two_jobs(local, payloads=["x" * FETCH_BYTES, "next"])
     fetch_payload = claimed_job.fetch_payload
 
     def cancel_and_fetch(*arguments):
@@ -102,5 +103,5 @@ def test_a_cancel_before_the_payload_is_fetched_frees_the_turn(local, monkeypatc
         with running(local, {"q": lambda job: None}):
             until(lambda: is_gone(queue, first, second))
     else:
-        job = next(queue.consume("w", batch=100)) if consumer == "consume" else queue.claim_one("w")
+        job = next(queue.consume("w")) if consumer == "consume" else queue.claim_one("w")
         assert job.id == second

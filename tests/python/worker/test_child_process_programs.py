@@ -109,7 +109,7 @@ def test_a_child_ends_if_its_watchdog_cannot_act_after_the_worker_is_killed(queu
 
 
 def test_the_worker_exits_after_the_drain_although_a_handler_waits_for_threads(queue):
-    job_id = queue.enqueue({"do": "use_thread_pool"}, max_attempts=1)
+    job_id = queue.enqueue({"do": "use_thread_pool"})
     with program(WORKER.format(options="processes=1, drain_s=0.1")) as worker:
         [pid] = until(lambda: notes("pids"))
         worker.terminate()

@@ -348,7 +348,7 @@ def test_cancelling_kills_a_job_but_its_own_ack_does_not(store, caplog):
 
 @on_sqlite
 def test_the_end_of_the_drain_kills_the_handler_and_releases_its_job(store, queue):
-    job_id = add(queue, "hang", max_attempts=1)
+    job_id = add(queue, "hang")
     with running(store, HANDLERS, processes=1, drain_s=0):
         [tree] = until(lambda: notes("trees"))
     assert not any(map(is_alive, tree))

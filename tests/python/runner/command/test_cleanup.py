@@ -128,7 +128,8 @@ def started(folder, api, middleware):
 @pytest.mark.parametrize("middleware", ["plain", "awaiting"])
 @pytest.mark.parametrize("api", PROGRAMS)
 def test_a_task_cleans_up_and_middleware_sees_the_failure(queue, tmp_path, api, middleware):
-    timed, endless = (queue.enqueue({"task": f"shop.{name}"}) for name in ("timed", "endless"))
+    timed = queue.enqueue({"task": "shop.timed"})
+    endless = queue.enqueue({"task": "shop.endless"}, max_attempts=2)
     with started(tmp_path, api, middleware) as worker:
         until(lambda: len(notes("started")) == 2 or worker.poll() is not None)
         worker.terminate()
@@ -142,7 +143,7 @@ def test_a_task_cleans_up_and_middleware_sees_the_failure(queue, tmp_path, api, 
 
 
 def test_a_second_signal_ends_the_cleanup(queue, tmp_path):
-    job_id = queue.enqueue({"task": "shop.stubborn"})
+    job_id = queue.enqueue({"task": "shop.stubborn"}, max_attempts=2)
     with started(tmp_path, "app", "plain") as worker:
         until(lambda: notes("started"))
         worker.terminate()
