@@ -233,6 +233,8 @@ class MachineBase:
         """
         queue = self.queue_or_base(rng, queue or self.choose_queue(rng))
         for name, limit in self.model.inherited_limits(queue).items():
+            if self.model.lapsed_stand_ins(name):  # No call but a claim removes them.
+                return name
             for job in self.model.queued(name) if limit.concurrency else ():
                 if job.condition(self.model.now) == "lapsed":
                     self.cancel_job(name, job.id)

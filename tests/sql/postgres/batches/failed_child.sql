@@ -97,10 +97,10 @@ SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c/tenant=a', 'w', 9)
 SELECT alkstore.fail('c/tenant=a', 2, 1, 'boom');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p/tenant=a', 'w', 9) $$);
 SELECT alkstore.enqueue('p/tenant=a', '3');
-SELECT alkstore.enqueue('c/tenant=b', '4');
-SELECT alkstore.add_children('p/tenant=a', 3, 'c/tenant=b', '{4}');
-SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c/tenant=b', 'w', 9) $$, '4');
-SELECT alkstore.fail('c/tenant=b', 4, 1, 'boom');
+SELECT alkstore.enqueue('c/tenant=a/tenant=b', '4');
+SELECT alkstore.add_children('p/tenant=a', 3, 'c/tenant=a/tenant=b', '{4}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('c/tenant=a/tenant=b', 'w', 9) $$, '4');
+SELECT alkstore.fail('c/tenant=a/tenant=b', 4, 1, 'boom');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p/tenant=a', 'w', 9) $$);
 SELECT alkstore.enqueue('p', '5');
 SELECT alkstore.enqueue('c/tenant=a', '6');

@@ -130,12 +130,12 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p/tenant=a', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p/tenant=a', '3');
-INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=b', '4');
-INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p/tenant=a', 3, 'c/tenant=b', 4);
-INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=b', 'w', 9);
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c/tenant=a/tenant=b', '4');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p/tenant=a', 3, 'c/tenant=a/tenant=b', 4);
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('c/tenant=a/tenant=b', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 4
-INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('c/tenant=b', 4, 1, 'boom');
+INSERT INTO alkstore_fail(queue, job_id, attempt, error) VALUES ('c/tenant=a/tenant=b', 4, 1, 'boom');
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p/tenant=a', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> (no rows)
