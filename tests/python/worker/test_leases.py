@@ -4,14 +4,18 @@ from __future__ import annotations
 
 import asyncio
 
+import psycopg
 import pytest
 
 from alkstore import StopToken, Worker
+from alkstore.consume.claimed_job import send_heartbeats
 from alkstore.consume.claimers import Claimers
 from alkstore.worker import dispatcher
 from alkstore.worker.in_flight import InFlight
+from tests.harness.front import shards_of
+from tests.python.helpers.tiers import on_postgres
 from tests.python.helpers.waiting import until
-from tests.python.helpers.workers import LONG_S, is_gone, record, running
+from tests.python.helpers.workers import LONG_S, is_gone, record, running, warnings
 
 
 @pytest.fixture
@@ -50,6 +54,27 @@ def test_a_delayed_claim_is_confirmed_and_its_job_runs(store, delay_first_claim,
     delay_first_claim()
     job = run_one_job(store, consumer)
     assert (job.id, job.attempt) == (job_id, 1)
+
+
+@on_postgres
+def test_a_confirmation_that_meets_another_heartbeat_is_repeated(
+    store, target, delay_first_claim, monkeypatch, caplog
+):
+    def confirm(*arguments):
+        locked = send_heartbeats(*arguments)
+        other.rollback()
+        return locked
+
+    job_id = store.queue("q").enqueue(1)
+    monkeypatch.setattr(dispatcher, "send_heartbeats", confirm)
+    monkeypatch.setattr(dispatcher, "_CONFIRM_S", LONG_S)
+    if shards_of(target):
+        pytest.skip("a router cannot hold a row lock on its shard")
+    with psycopg.connect(target) as other:
+        heartbeat = "SELECT alkstore.heartbeat('q', %s, 1)"
+        delay_first_claim(then=lambda: other.execute(heartbeat, [job_id]))
+        job = run_one_job(store, "worker without heartbeats")
+    assert (job.id, job.attempt, warnings(caplog)) == (job_id, 1, [])
 
 
 @pytest.mark.slow
