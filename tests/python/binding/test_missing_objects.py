@@ -64,7 +64,7 @@ class Database:
             self.run(f"DROP {kind} IF EXISTS {name}")
         elif name.endswith("_pkey"):
             self.run(f"ALTER TABLE alkstore.{name.removesuffix('_pkey')} DROP CONSTRAINT {name}")
-        elif kind == "sequence":
+        elif kind == "sequence" and name.endswith("_seq"):
             table, column = re.fullmatch(r"(_[a-z]+)_(\w+)_seq", name).groups()
             self.run("DROP VIEW IF EXISTS alkstore._doctor_sequences CASCADE")
             self.run(f"ALTER TABLE alkstore.{table} ALTER {column} DROP IDENTITY")
