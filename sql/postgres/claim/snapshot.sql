@@ -43,13 +43,14 @@ CREATE OR REPLACE FUNCTION alkstore._visible_jobs(ids bigint[]) RETURNS bigint[]
 LANGUAGE plpgsql STABLE
 AS $$
 DECLARE
-  visible bigint[];
+  locked bigint;
   hashes bigint[];
 BEGIN
   -- Usually the snapshot has the very row version that this transaction has locked.
-  visible := ARRAY(SELECT j.id FROM alkstore._job j WHERE j.id = ANY (ids) AND j.xmax = pg_current_xact_id()::xid);
-  IF cardinality(visible) = cardinality(ids) THEN
-    RETURN visible;
+  PERFORM FROM alkstore._job j WHERE j.id = ANY (ids) AND j.xmax = pg_current_xact_id()::xid;
+  GET DIAGNOSTICS locked = ROW_COUNT;
+  IF locked = cardinality(ids) THEN
+    RETURN ids;
   END IF;
   -- Another version will do if it has the same payload. xmax also differs after a savepoint, or under a shared lock.
   hashes := ARRAY(SELECT hashtextextended(j.payload::text, j.id) FROM alkstore._job j WHERE j.id = ANY (ids));
