@@ -58,8 +58,9 @@ def test_exactly_the_committed_messages_are_delivered(
     assert sorted(committed + shop.rolled_back) == list(range(1, every + 1))
 
     # The receiver deduplicates by message ID, although many orders arrived more than once.
+    key_by_id = {key.rpartition("-")[0]: key for key, _ in witness.arrived}  # without created_at
     order_by_key = {
-        f'"{shop.name}-{message}"': n
+        key_by_id[f'"{shop.name}-{message}']: n
         for message, n in zip(shop.messages, sorted(committed), strict=True)
     }
     assert set(witness.arrived) == set(order_by_key.items())

@@ -44,12 +44,12 @@ EXPECTED_SCANS = {
 
 PASS_COPIED_IDS = """
     SELECT setval(oid, 1000000000) FROM pg_class
-    WHERE relnamespace = 'alkstore'::regnamespace AND relkind = 'S'"""
+    WHERE relnamespace = 'alkstore'::regnamespace AND relkind = 'S' AND relname ~ '_seq$'"""
 TABLES = """
     SELECT relname, array_agg(ARRAY[attname::text, atttypid::regtype::text] ORDER BY attnum)
     FROM pg_class c JOIN pg_attribute ON attrelid = c.oid AND attnum > 0 AND NOT attisdropped
     WHERE relnamespace = 'alkstore'::regnamespace AND relkind = 'r'
-      AND relname NOT IN ('_setting', '_deletion_scan')
+      AND relname NOT IN ('_setting', '_deletion_scan', '_two_phase')
     GROUP BY relname"""
 # The rows read from each table and index. Entries that an index rejects itself are not counted, so
 # they are estimated from its pages, apart from those that lookups and writes need.
