@@ -40,7 +40,6 @@ TABLES = {
     "stay, and are found by job ID": "_attempt _status _ended_batch _child",
     "stay, and the views combine all shards": "_activity _task_activity _backlog_sample",
     "stay until they expire": "_receipt _deletion_scan _turn",
-    "are always empty": "_two_phase",
 }
 
 
