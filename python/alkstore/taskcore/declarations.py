@@ -6,7 +6,6 @@ import ast
 import inspect
 import sys
 import time
-import warnings
 from collections.abc import Callable, Mapping
 from inspect import Parameter, Signature
 from typing import Any
@@ -223,21 +222,18 @@ def in_range(name: str, value: Any, minimum: int, maximum: int = _MAXIMUM) -> in
     return number
 
 
-def warn_if_method(function: Callable[..., Any]) -> None:
-    """Warn about an unbound method. The warning points at its definition."""
+def check_not_method(function: Callable[..., Any], *, uses_annotations: bool) -> None:
+    """Refuse an unbound method, unless an annotation restores its instance from the arguments."""
     owner = getattr(function, "__qualname__", "").rpartition(".")[0]
     if not owner or owner.endswith("<locals>") or not inspect.isfunction(function):
         return
-    code = getattr(inspect.unwrap(function), "__code__", function.__code__)
-    if (first := next(iter(inspect.signature(function).parameters), None)) in ("self", "cls"):
-        warnings.warn_explicit(
+    first = next(iter(call_signature(function).parameters.values()), None)
+    if first is None or first.name not in ("self", "cls"):
+        return
+    if not uses_annotations or first.annotation is Parameter.empty:
+        raise TypeError(
             f"{function.__qualname__} is a method, but a job has no instance, so the task's first "
-            f"argument becomes {first!r}: declare a function that calls the method instead",
-            UserWarning,
-            code.co_filename,
-            code.co_firstlineno,
-            function.__module__,
-            function.__globals__.setdefault("__warningregistry__", {}),
+            f"argument would become {first.name!r}: declare a function that calls the method"
         )
 
 

@@ -156,8 +156,8 @@ class Shared(WithGroups):
         count_queries.enqueue()
         self.assertGreater(events[-1], 0)
 
-    def test_a_method_causes_a_warning(self):
-        with self.assertWarnsRegex(UserWarning, "Mailer.send is a method"):
+    def test_a_method_is_refused(self):
+        with self.assertRaisesRegex(TypeError, "Mailer.send is a method"):
             task(Mailer.send)
 
     def test_the_backend_reports_that_its_app_is_missing(self):

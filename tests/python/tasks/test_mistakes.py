@@ -38,13 +38,31 @@ def raising_task(app, error, is_async=False):
 
 
 @pytest.mark.parametrize("is_async", [False, True])
-@pytest.mark.parametrize("kind", [Snooze, Retry, Fail, ValueError])
-def test_middleware_that_suppresses_a_requested_outcome_is_logged(app, caplog, kind, is_async):
+@pytest.mark.parametrize(
+    ("kind", "state"),
+    [(Snooze, "waiting"), (Retry, "waiting"), (Fail, "dead"), (ValueError, "unknown")],
+)
+def test_middleware_cannot_suppress_a_requested_outcome(app, kind, state, is_async):
     app.use(lambda context: suppress(Exception))
-    raising_task(app, kind(30), is_async).enqueue()
+    error = Retry("later", 30) if kind is Retry else kind(30)
+    task = raising_task(app, error, is_async)
+    job_id = task.enqueue()
     assert drain(app) == 1
-    expected = f"task send (job 1): middleware suppressed {kind.__name__}"
-    assert caplog.text.count(expected) == (kind is not ValueError)
+    assert task.get_status(job_id).state == state
+
+
+def test_middleware_can_ack_despite_a_requested_outcome(app):
+    @app.use
+    @contextmanager
+    def forgiving(context):
+        try:
+            yield
+        except Fail:
+            context.job.ack()
+
+    task = raising_task(app, Fail("no"))
+    job_id = task.enqueue()
+    assert (drain(app), task.get_job(job_id)) == (1, None)
 
 
 def test_suppressing_the_snooze_of_other_middleware_fails_the_attempt(app):

@@ -26,7 +26,7 @@ def test_other_spellings_are_stored_in_the_syntax_of_earlier_releases(written, s
     assert Cron(written).expression == Cron(stored).expression == stored
 
 
-@pytest.mark.parametrize("days", ["sun-sun", "0-0", "00-SUN", "0-07", "Mon-Fri", "5L", "*/9"])
+@pytest.mark.parametrize("days", ["sun-sun", "0-0", "00-SUN", "0-07", "Mon-Fri", "5L", "*/3"])
 @pytest.mark.filterwarnings("ignore:.*a step restarts")
 def test_an_expression_that_earlier_releases_accepted_is_unchanged(days):
     assert str(Cron(f"0 9 * MAY {days}")) == f"0 9 * MAY {days} UTC"
@@ -56,17 +56,25 @@ def test_an_error_quotes_the_field_that_is_wrong(expression, message):
     assert caught.value.spec == expression
 
 
-def test_a_step_that_exceeds_its_field_causes_a_warning_where_it_is_written():
-    harmless = ("*/60 */24 * */12 */7", "@daily", "0 0 */100,1-7 * mon")
-    stored = cron_syntax.StoredExpression("*/90 * * * *")
-    with pytest.warns(UserWarning, match="a step restarts") as caught:
-        [Cron(text) for text in (*harmless, stored, "*/90 * * * *", "0 0 1-23/48 * * *")]
-    assert {each.filename for each in caught} == {__file__}
-    minutes, hours = (str(each.message) for each in caught)
-    assert "'*/90' matches once every hour" in minutes
-    assert "'@every 90m'" in minutes
-    assert "'1-23/48' matches once every day" in hours
-    assert "'@every 48h'" in hours
+@pytest.mark.parametrize(
+    ("text", "reason"),
+    [
+        ("*/90 * * * *", r"'\*/90' matches once every hour.*'@every 90m'"),
+        ("0 0 1-23/48 * * *", "'1-23/48' matches once every day.*'@every 48h'"),
+        ("0 0 9 ? * 2-6", "2 is 'tue' here, but 'mon' in Quartz"),
+        ("0 9 8-14 * tuesday", "also on every 'tue'.*'tue#2'"),
+    ],
+)
+def test_a_misleading_expression_is_refused_unless_it_is_already_stored(text, reason):
+    with pytest.raises(InvalidSpec, match=reason) as caught:
+        Cron(text)
+    assert caught.value.spec == text
+    assert Cron(cron_syntax.StoredExpression(text)).expression == cron_syntax.normalize(text)
+
+
+def test_a_step_may_fill_its_field_or_be_part_of_a_list():
+    for text in "*/60 */24 * */12 */7", "0 0 */100,1-7 * mon":
+        assert Cron(text).expression == text
 
 
 @pytest.mark.parametrize("parse", [Cron, validate_schedule])
@@ -85,16 +93,15 @@ def test_a_time_zone_prefix_is_named_as_the_cause(parse, text, advice):
 
 
 @pytest.mark.parametrize("days", ["2-6", "2#1", "2L", "2, fri", "02-6/2"])
-def test_weekday_numbers_in_a_quartz_expression_cause_a_warning(days):
-    clear = ["mon#2", "fri-sun", "*/2", "0-4", "1-7", "*"]
-    with pytest.warns(UserWarning, match="2 is 'tue' here, but 'mon' in Quartz") as caught:
-        found = [Cron(f"0 0 9 ? * {each}") for each in (*clear, days)]
-    assert [each.filename for each in caught] == [__file__]
-    assert found[-1] == Cron(f"0 0 9 * * {days}")
+def test_weekday_numbers_in_a_quartz_expression_are_refused(days):
+    with pytest.raises(InvalidSpec, match="2 is 'tue' here, but 'mon' in Quartz"):
+        Cron(f"0 0 9 ? * {days}")
+    for clear in "mon#2", "fri-sun", "*/2", "0-4", "1-7", "*":
+        assert Cron(f"0 0 9 ? * {clear}") == Cron(f"0 0 9 * * {clear}")
 
 
 def test_restricting_both_day_fields_causes_a_warning():
-    for expression in "0 9 1-7 * tue", "0 0 9 13 * 5", "0 9 1-31 * mon":
+    for expression in "0 9 1-7 * mon-fri", "0 0 9 13 * 5", "0 9 1-31 * mon":
         with pytest.warns(UserWarning, match="either.*tue#1"):
             Cron(expression)
     with warnings.catch_warnings(action="error"):
