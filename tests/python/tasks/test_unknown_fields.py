@@ -5,7 +5,7 @@ from contextlib import closing
 
 import pydantic
 import pytest
-from pydantic import BaseModel, Field, model_serializer, with_config
+from pydantic import AliasChoices, BaseModel, Field, RootModel, model_serializer, with_config
 from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload
@@ -47,6 +47,16 @@ class Allowing(BaseModel, extra="allow"):
 class Outer(BaseModel):
     type: Ignoring  # these names are also keys of pydantic's schemas
     default: Model
+
+
+class Aliased(BaseModel):
+    first: Ignoring = Field(alias="one")
+    second: dict[int, Ignoring | Model] = Field({}, validation_alias=AliasChoices("two", "2"))
+
+
+@with_config(extra="allow")
+class WideKeys(TypedDict):
+    inner: Model
 
 
 class Node(BaseModel):
@@ -114,6 +124,9 @@ def test_an_old_worker_leaves_a_job_with_a_new_field_to_a_new_worker(installed_t
         (Outer, {"type": {}, "default": {"id": 1, "secret": 2}}),
         (Outer, {"type": {}, "default": {"id": 1}, "secret": 2}),
         (tuple[OpenKeys, Keys], [{"id": 1}, {"id": 1, "secret": 2}]),
+        (Aliased, {"one": {"more": 1}, "secret": 2}),
+        (Aliased, {"one": {}, "2": {"7": {"inner": {"id": 1, "secret": 2}}}}),
+        (WideKeys, {"inner": {"id": 1, "secret": 2}, "more": 1}),
         (Camel, {"dryRun": True}),
         (Tagged, {"id": 1, "kind": "tagged", "secret": 2}),
     ],
@@ -131,6 +144,14 @@ def test_an_unknown_field_is_refused(app, annotation, value):
         (Ignoring, {"more": 2}, Ignoring()),
         (Allowing, {"more": 2}, Allowing(more=2)),
         (OpenKeys, {"id": 1, "more": 2}, {"id": 1}),
+        (WideKeys, {"inner": {"id": 1}, "more": 2}, {"inner": Model(id=1), "more": 2}),
+        (RootModel[list[Ignoring]], [{"more": 2}], RootModel[list[Ignoring]]([Ignoring()])),
+        (tuple[Ignoring, Camel], [{"more": 2}, {"dryRun": False}], (Ignoring(), Camel())),
+        (
+            Aliased,
+            {"one": {"more": 1}, "2": {"7": {"inner": None, "more": 2}}},
+            Aliased(one=Ignoring(), two={7: Ignoring()}),
+        ),
         (
             Outer,
             {"type": {"more": 2}, "default": {"id": 1}},
@@ -165,10 +186,14 @@ def test_an_enqueue_refuses_an_undeclared_key(app):
     assert enqueued(task) == []
 
 
-def test_the_class_still_ignores_unknown_fields_elsewhere(app):
-    run_stored(app, tuple[Model, Keys], [{"id": 1}, {"id": 1}])
-    Model.model_rebuild(force=True)
-    assert Model.model_validate({"id": 1, "more": 2}) == Model(id=1)
+def test_an_enqueue_follows_the_choice_of_each_class(app):
+    task, received = declare(app, tuple[Keys, WideKeys, Allowing])
+    others = {"inner": Model(id=1), "more": 2}, Allowing(more=2)
+    with pytest.raises(InvalidPayload, match=r"value\.0\.\*: Unknown field"):
+        task.enqueue(({"id": 1, "more": 2}, *others))
+    task.enqueue(value := ({"id": 1}, *others))
+    drain(app)
+    assert received == [value]
 
 
 def test_a_reader_ignores_the_new_field_of_a_result(app):
