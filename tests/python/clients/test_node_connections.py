@@ -15,8 +15,8 @@ from alkstore.engines.installers import installer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
 from tests.python.helpers.example_workers import EXAMPLES, ExampleWorker
-from tests.python.helpers.languages import ENVIRONMENT, output
-from tests.python.helpers.nodejs import NODE_24, section, snippet
+from tests.python.helpers.languages import output
+from tests.python.helpers.nodejs import NODE_24, add_package, section, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute, is_gone
 
@@ -26,41 +26,11 @@ DRIVERS = {
     "better-sqlite3": ("node", "Database", "better-sqlite3"),
     "libsql": ("node", "Database", "`@libsql/client`"),
 }
-PRELUDE = """
-import assert from "node:assert/strict";
-import { setTimeout as sleep } from "node:timers/promises";
-import pg from "pg";
-import { work } from "alkstore";
-const target = process.argv[2];
-
-/** Runs jobs until `handle` has returned for `count` of them. */
-function runJobs(database, count, handle = () => {}, options = {}) {
-  const stop = new AbortController();
-  return work(database, "webhooks", async (job) => {
-    await handle(job);
-    if (--count === 0) stop.abort();
-  }, { ...options, signal: stop.signal });
-}
-"""
 
 
 @pytest.fixture
-def run(node_copy, target, store):
-    """A function that runs a program after PRELUDE, and returns its output and its log."""
-
-    def run(code, node="node", target=target, **environment):
-        (node_copy / "case.mjs").write_text(PRELUDE + code)
-        done = subprocess.run(
-            [node, "--no-warnings", node_copy / "case.mjs", target],
-            env=ENVIRONMENT | environment,
-            capture_output=True,
-            text=True,
-            timeout=120,
-        )
-        assert done.returncode == 0, done.stderr
-        return done.stdout, done.stderr
-
-    return run
+def run(run_node):
+    return run_node
 
 
 @pytest.fixture
@@ -128,6 +98,8 @@ def test_a_locked_file_blocks_neither_the_start_nor_the_event_loop(
         db.exec("COMMIT");
         await worker;"""
     assert run(*with_driver(driver, code), target=copy) == ("0\n", "")
+    with closing(sqlite3.connect(copy)) as connection:
+        assert connection.execute("PRAGMA journal_mode").fetchone() == ("wal",)
 
 
 @on_sqlite
@@ -155,20 +127,14 @@ def test_a_function_that_returns_no_sqlite_connection_is_refused(run):
 
 
 @on_sqlite
-def test_a_copy_takes_a_path_and_warns_once(run, webhooks):
-    jobs = webhooks.enqueue_batch([1, 2])
-    code = """
-        for (const _ of [1, 2]) await runJobs(target, 1);
-        await assert.rejects(runJobs(`${target}.missing`, 1), /unable to open/);"""
-    [warning] = run(code)[1].splitlines()
-    assert "corrupts the file" in warning
-    assert is_gone(webhooks, *jobs)
+def test_a_path_is_refused(run):
+    code = "await assert.rejects(runJobs(target, 1), /opens the file with your own driver/);"
+    assert run(code) == ("", "")
 
 
 @on_sqlite
 def test_the_typescript_example_needs_no_driver_for_sqlite(tmp_path, target, webhooks, receiver):
-    for name in ("clients/node", "typescript"):
-        shutil.copytree(EXAMPLES / name, tmp_path / name)
+    add_package(shutil.copytree(EXAMPLES / "typescript", tmp_path / "typescript"))
     command = [NODE_24, "--no-warnings", tmp_path / "typescript/worker.mts"]
     job_id = webhooks.enqueue({"url": receiver.url, "body": "hello"})
     with ExampleWorker("typescript", command, target, tmp_path / "log") as worker:
@@ -235,7 +201,7 @@ def test_the_guides_settings_use_tls_and_survive_a_failing_password_function(run
         code = """
             let calls = 0;
             async function getToken() {
-              if (++calls < 8) throw new TypeError("fetch failed");
+              if (++calls < 8) throw new TypeError("token service: authentication failed");
               return "secret";
             }
             function handle(job) {
@@ -245,7 +211,7 @@ def test_the_guides_settings_use_tls_and_survive_a_failing_password_function(run
             """ + snippet("PostgreSQL").replace("db.example.com", "localhost")
         printed, log = run(code, PGPORT=str(server.port), NODE_EXTRA_CA_CERTS=str(certificate))
         assert printed == "7\n"
-        assert "failed: Error: the password function threw TypeError: fetch failed" in log
+        assert "failed: Error: the password function threw TypeError: token service" in log
         assert server.psql("SELECT count(*) FROM alkstore.jobs", database="app") == "0"
 
 
@@ -254,18 +220,16 @@ def test_every_connection_has_the_settings(run, webhooks):
     webhooks.enqueue(1)
     code = """
         const onConnect = (client) => client.query("SET application_name = hooked");
-        const observer = new pg.Pool({ connectionString: target, max: 1 });
-        const sql = `SELECT application_name AS name, query ^@ 'LISTEN' AS listens
+        const sql = `SELECT application_name AS name, query ~ '^LISTEN' AS listens
           FROM pg_stat_activity WHERE datname = current_database() AND usename = current_user
           AND application_name IN ('hooked', 'given')`;
         const settings = { connectionString: target, application_name: "given", max: 1, onConnect };
         await runJobs(settings, 1, async () => {
           let rows = [];
-          while (!rows.some((row) => row.listens)) ({ rows } = await observer.query(sql));
-          console.log(rows.map((row) => row.name).join());
-        }, { timeoutMs: 20_000 });
-        await observer.end();"""
-    assert run(code) == ("hooked,hooked,hooked\n", "")
+          while (!rows.some((row) => row.listens)) rows = await rowsOf(sql);
+          console.log([...new Set(rows.map((row) => row.name))].join(), rows.length <= 3);
+        }, { timeoutMs: 20_000 });"""
+    assert run(code) == ("hooked true\n", "")
 
 
 @on_postgres
@@ -283,7 +247,7 @@ def test_a_wait_for_a_lock_follows_the_settings(setting, run, target, webhooks):
     code = f"""
         const show = (job) => job.createBatch(1, []).catch((error) => console.log(error.message));
         await runJobs({{ connectionString: target, {setting} }}, 1, show);"""
-    assert run(code)[0] == ("2700ms\n" if setting.startswith("query") else "50ms\n")
+    assert run(code)[0] == ("1s\n" if setting.startswith("query") else "50ms\n")
 
 
 @on_postgres

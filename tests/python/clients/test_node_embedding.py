@@ -3,6 +3,7 @@
 import json
 import re
 import subprocess
+from datetime import UTC
 from http.client import HTTPConnection
 
 from tests.harness.server import free_port
@@ -48,6 +49,7 @@ const handled = new Promise((resolve) => (handle = resolve));
 def test_a_job_has_the_fields_and_methods_of_the_guide(node_copy, engine, target, store):
     acme = store.queue("emails", backoff_base_s=0, visibility_timeout_s=30).tenant("acme")
     job_id = acme.enqueue("é", priority=-7, max_attempts=20)
+    created_at = f"{acme.get_job(job_id).created_at.astimezone(UTC):%Y-%m-%dT%H:%M:%S}.000Z"
     (node_copy / "fields.mjs").write_text(FIELDS)
     fields, methods = json.loads(output("node", node_copy / "fields.mjs", target))
     suffix = "n" if engine == "sqlite" else ""
@@ -58,6 +60,7 @@ def test_a_job_has_the_fields_and_methods_of_the_guide(node_copy, engine, target
         "counted_attempt": 3,
         "max_attempts": 20,
         "isLastAttempt": False,  # As strings, "3" is greater than "20".
+        "created_at": created_at,
         "payload": fields["payload"],
         "queue": "emails/tenant=acme",
         "tenant": "acme",
@@ -97,4 +100,6 @@ def test_beside_a_web_server_the_application_ends_the_worker(node_copy, target, 
 def test_the_systems_node_can_require_the_worker(node_copy):
     script = 'console.log(Object.keys(require("alkstore")).join())'
     (node_copy / "exports.cjs").write_text(script)
-    assert output("node", node_copy / "exports.cjs") == "Decline,Fail,Job,Snooze,work\n"
+    assert (
+        output("node", node_copy / "exports.cjs") == "Decline,Fail,Job,Retry,Snooze,enqueue,work\n"
+    )

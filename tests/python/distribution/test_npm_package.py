@@ -20,14 +20,14 @@ import alkstore
 from tests.harness.releases import read_file
 from tests.python.helpers.languages import ROOT, output
 from tests.python.helpers.manual import blocks
-from tests.python.helpers.nodejs import GUIDE, NODE_24, snippet
+from tests.python.helpers.nodejs import NODE_24, snippet
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
-SOURCES = ROOT / "examples/clients"
-README = (SOURCES / "npm/README.md").read_text()
+SOURCES = ROOT / "node"
+README = (SOURCES / "README.md").read_text()
 TOOLS = ROOT / "build/npm/node_modules"  # `make npm-package` installs these.
-OLDEST_SCHEMA = re.findall(r"runs on the schema of ([\d.]+\d)", GUIDE)[0]
+OLDEST_SCHEMA = "0.30.0"  # A worker can restart before the migration has run.
 
 IMPORTS = {
     "mjs": 'import { work } from "alkstore"; import { DatabaseSync } from "node:sqlite";',
@@ -64,16 +64,25 @@ for (const number of [0, ...Array(100).keys()]) {
 """
 TYPED = """
 import { Decline, Fail, type Handler, Job, type Options, Snooze, work } from "alkstore";
+import { enqueue, type EnqueueOptions, type Logger, Retry } from "alkstore";
 
 const handle: Handler = async (job: Job, signal: AbortSignal) => {
   const numbers: number[] = [job.priority, job.counted_attempt, job.max_attempts, job.timeout_s];
   const claim: (string | bigint)[] = [job.job_id, job.attempt, await job.createBatch(1, [2])];
+  await job.createBatch(job.created_at.toISOString(), [], { always: true });
+  job.ack(connection);
+  if (job.isLastAttempt) throw new Retry("later", { delay_s: 60, cause: 1 });
   // @ts-expect-error
   const payload: number = job.payload;
   throw [new Fail("a"), new Decline("b"), new Snooze(1), numbers, claim, signal];
 };
-const options: Options = { concurrency: 8, handleSignals: false };
+const logger: Logger = console;
+const options: Options = { concurrency: 8, timeoutMs: undefined, burst: true, logger, schema: "a" };
 declare const connection: { prepare(sql: string): object; exec(sql: string): void; close(): void };
+const later: EnqueueOptions = { run_at: new Date(), unique_key: "a" };
+const id: bigint | null = enqueue(connection, "emails", {}, later);
+// @ts-expect-error
+enqueue(connection, "emails", {}, { delay: 5 });
 
 work("postgresql://localhost/app", "emails", handle, options);
 work({ host: "localhost", ssl: true, password: async () => "secret" }, "emails", handle);
@@ -89,8 +98,12 @@ work(Promise.resolve(connection), "emails", handle);
 work("postgresql://localhost/app", "emails", handle, { threads: 2 });
 """
 TYPED_POOL = """
-import { work } from "alkstore";
+import { enqueue, work } from "alkstore";
 import pg from "pg";
+
+const id: string | null = await enqueue(new pg.Pool(), "emails", {});
+await enqueue(await new pg.Pool().connect(), "emails", {});
+work("postgresql://localhost/app", "emails", (job) => job.ack(new pg.Client()).then(() => id));
 
 const settings: pg.PoolConfig = {};
 work(settings, "emails", () => {});
@@ -148,10 +161,9 @@ def running(code: str, project: Path) -> Iterator[subprocess.Popen[str]]:
 
 
 def test_the_tarball_has_the_worker_its_types_and_the_migrations(tarball: Path, dist: Path) -> None:
-    modules = {file.name: file for file in SOURCES.glob("node/*.mjs") if file.stem != "worker"}
-    modules |= {file.name: file for file in SOURCES.glob("npm/*.mjs")}
+    modules = {file.name: file for file in SOURCES.glob("*.mjs")}
     sources = modules | {f"sql/{file.name}": file for file in dist.glob("*-migration.sql")}
-    sources |= {"LICENSE": ROOT / "LICENSE", "README.md": SOURCES / "npm/README.md"}
+    sources |= {"LICENSE": ROOT / "LICENSE", "README.md": SOURCES / "README.md"}
     with tarfile.open(tarball) as archive:
         files = {
             member.name.removeprefix("package/"): archive.extractfile(member).read()
@@ -169,7 +181,7 @@ def test_no_command_fetches_the_name_from_a_registry() -> None:
     """Anybody could publish a package of that name."""
     fetches = re.compile(r"\b(npx|bunx|(npm|pnpm|yarn|bun) (i|install|add))( [-\w]+)* alkstore\b")
     pages = [*ROOT.glob("*.md"), *ROOT.glob("docs/**/*.md"), *ROOT.glob("examples/**/*.md")]
-    files = [*pages, *ROOT.glob("examples/**/*.m[jt]s")]
+    files = [*pages, SOURCES / "README.md", *ROOT.glob("examples/**/*.m[jt]s")]
     assert fetches.search("npm install pg alkstore")
     assert [file for file in files if fetches.search(file.read_text())] == []
 
@@ -212,7 +224,8 @@ def test_the_readme_and_the_guide_need_only_node_sqlite(project: Path) -> None:
             assert worker.stdout.readline() == "ada@example.com\n"
 
     code, producer = snippet("Run a worker"), project / "producer.mjs"
-    producer.write_text(IMPORTS["mjs"] + PRODUCER % snippet("Enqueue a job"))
+    imports, _, body = snippet("Enqueue on SQLite").partition("\n")
+    producer.write_text(IMPORTS["mjs"] + imports + PRODUCER % body)
     with running(code, project), running(code, project), alkstore.open(project / "app.db") as store:
         until(lambda: execute(store, "SELECT count(*) FROM alkstore_workers") == [(2,)])
         assert node(producer).stderr == "UNIQUE constraint failed: account.name\n"

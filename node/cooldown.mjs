@@ -14,10 +14,13 @@ export class Cooldown {
   #endsAt = 0;
   #behindAt = performance.now(); // The last overdue job, or the end of the last pause.
   #isReported = false;
+  #queue;
+  #log;
 
-  /** @param {string} queue */
-  constructor(queue) {
-    this.queue = queue;
+  /** @param {string} queue @param {import("./log.mjs").Log} log */
+  constructor(queue, log) {
+    this.#queue = queue;
+    this.#log = log;
   }
 
   /** @param {import("./database.mjs").Claimed} claimed @param {number} n How many jobs the claim asked for. */
@@ -36,8 +39,8 @@ export class Cooldown {
     this.#endsAt = this.#behindAt = this.#repaidAt;
     if (this.#isReported) return;
     this.#isReported = true;
-    console.error(
-      `queue ${this.queue}: claiming less often, because a claim read ${dead_rows} dead rows. ` +
+    this.#log.warn(
+      `queue ${this.#queue}: claiming less often, because a claim read ${dead_rows} dead rows. ` +
         "Look for a dump or a long transaction with SELECT * FROM alkstore.doctor.",
     );
   }

@@ -1,0 +1,113 @@
+// Makes the database calls of one handler: in order, under its claim, and again after a transient error.
+
+import { retry, Semaphore } from "./waiting.mjs";
+
+/** @import { Claim, Database } from "./database.mjs" */
+
+export class JobCalls {
+  #lease;
+  #context;
+  #signal;
+  /** @type {Semaphore | undefined} Most handlers make no call. */
+  #turn;
+  /** @type {Set<Promise<unknown>> | undefined} The writes that have not ended. */
+  #pending;
+  #isClosed = false;
+
+  /**
+   * @param {import("./lease.mjs").Lease} lease
+   * @param {import("./worker.mjs").Context} context
+   * @param {AbortSignal} signal
+   */
+  constructor(lease, context, signal) {
+    this.#lease = lease;
+    this.#context = context;
+    this.#signal = signal;
+  }
+
+  /** @type {<T>(name: string, call: (db: Database, claim: Claim) => Promise<T>) => Promise<T>} */
+  read(name, call) {
+    const { db, log, handlerTurns } = this.#context;
+    const lease = this.#lease;
+    const givesUpAt = performance.now() + lease.job.timeout_s * 1000; // Heartbeats could keep the claim for a call that never succeeds.
+    /** @param {unknown} error */
+    function shouldRepeat(error) {
+      // After `job.ack`, the call may be waiting for the handler's own transaction.
+      if (!db.isTransient(error) || !lease.mayRetry() || lease.isAcked || performance.now() > givesUpAt) return false;
+      log.failure(`job ${lease.job.job_id}: ${name}`, error);
+      return true;
+    }
+    const callIfOpen = () => {
+      this.#checkOpen();
+      return call(db, lease.claim);
+    };
+    this.#turn ??= new Semaphore(1);
+    return this.#turn.run(() =>
+      retry(
+        () => handlerTurns.run(callIfOpen),
+        (error) => !this.#isClosed && shouldRepeat(error),
+      ),
+    );
+  }
+
+  /** @type {<T>(name: string, call: (db: Database, claim: Claim) => Promise<T | false>) => Promise<T>} Throws if it is refused. */
+  async write(name, call) {
+    const result = await this.read(name, call);
+    return result === false ? this.#refuse(name) : result;
+  }
+
+  /** @type {(connection: unknown) => void | Promise<void>} Is synchronous on SQLite, so that an error ends the driver's transaction. */
+  ackOn(connection) {
+    this.#checkOpen();
+    /** @param {boolean} isAccepted */
+    const record = (isAccepted) => {
+      if (!isAccepted) this.#refuse("ack");
+      this.#lease.isAcked = true;
+    };
+    const result = this.#context.db.ackOn(connection, this.#lease.claim);
+    if (typeof result === "boolean") return record(result);
+    return this.required(result.then(record));
+  }
+
+  /** @type {<T>(write: Promise<T>) => Promise<T>} If the handler ends before this write, the write's error fails the attempt. */
+  required(write) {
+    const tracked = write.finally(() => {
+      this.#pending?.delete(tracked);
+      if (this.#lease.isLost) tracked.catch(() => {}); // A cancellation must not end the process.
+    });
+    this.#pending ??= new Set();
+    this.#pending.add(tracked);
+    return tracked;
+  }
+
+  /** @type {<T>(write: Promise<T>) => Promise<T>} The outcome waits for this write too, but nobody has to handle its error. */
+  optional(write) {
+    this.required(write.catch(() => {}));
+    return write;
+  }
+
+  /** Waits for the writes that the handler has not awaited. */
+  async finish() {
+    for (const result of await Promise.allSettled(this.#pending ?? [])) if (result.status === "rejected") throw result.reason;
+  }
+
+  hasPending() {
+    return Boolean(this.#pending?.size);
+  }
+
+  /** Refuses further calls, which could interfere with the job's next attempt. */
+  close() {
+    this.#isClosed = true;
+  }
+
+  #checkOpen() {
+    if (this.#isClosed) throw this.#signal.reason ?? new Error(`Job ${this.#lease.job.job_id} has ended: await its calls in the handler.`);
+  }
+
+  /** @type {(name: string) => never} */
+  #refuse(name) {
+    const message = `${name} refused, the claim is no longer valid`;
+    if (!this.#lease.isAcked) this.#lease.lose(message);
+    throw this.#signal.reason ?? new Error(`${message}: make job.ack the last call.`);
+  }
+}
