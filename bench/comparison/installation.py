@@ -9,6 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
+from alkstore.ops.artifacts import migration_script
 from bench.harness import report
 from bench.harness.interpreters import describe
 from bench.harness.report import ROOT
@@ -65,6 +66,12 @@ def install(peer: Peer) -> str:
         else:
             pip("--only-binary", peer.package, *(peer.requirements or [peer.package]))
         return version(peer)
+
+
+def copy_node_package() -> None:
+    """Put the checkout's npm package beside the peers, whose `pg` it uses."""
+    folder = shutil.copytree(ROOT / "node", FOLDER / "alkstore", dirs_exist_ok=True)
+    (folder / "migration.sql").write_text(migration_script("postgres"))
 
 
 def version(peer: Peer) -> str:

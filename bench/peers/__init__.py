@@ -59,6 +59,13 @@ TASKS = {
     "program": "alkstore_tasks.py",
     "large_backlog": False,
 }
+# Only `python -m bench nodejs` measures it.
+ALKSTORE_NODE = ALKSTORE._replace(
+    name="alkstore Node.js",
+    program="alkstore.js",
+    holds=f"{CONCURRENCY} running and 200 prefetched, plus unsent acks",
+    large_backlog=False,
+)
 HUEY = Peer(
     "huey",
     "huey.py",

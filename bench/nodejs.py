@@ -1,0 +1,115 @@
+"""Compares the npm package with graphile-worker and pg-boss: backlog, lone jobs and idle worker.
+
+    python -m bench nodejs            # three minutes
+    python -m bench nodejs --quick    # a smoke test
+
+It installs the peers into build/peers, and needs Linux and an idle machine. A ratio divides the
+package's figure by the peer's in the same round. CPU time is that of the worker and the server.
+"""
+
+from __future__ import annotations
+
+import sys
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from functools import partial
+
+from bench.comparison import installation
+from bench.comparison.arrivals import times
+from bench.comparison.contestant import WORKER_TIMEOUT_S, wait_for
+from bench.comparison.program import Program
+from bench.harness import options, report
+from bench.harness.databases import SETTINGS, Postgres
+from bench.harness.rounds import Figures, interleave, ratio
+from bench.peers import ALKSTORE_NODE, PEERS, Peer
+from tests.harness.server import Server
+
+GRAPHILE, PG_BOSS = (next(p for p in PEERS if p.name == n) for n in ("graphile-worker", "pg-boss"))
+HANDLERS = 10
+BACKLOG = 60_000
+LONE_RATE = 20  # jobs per second
+
+Case = tuple[Peer, str]  # a peer and its workload
+OURS: Case = (ALKSTORE_NODE, f"defaults-{HANDLERS}")
+DEFAULT: Case = (GRAPHILE, f"defaults-{HANDLERS}")
+RATE_PEERS = {
+    "graphile-worker, default": DEFAULT,
+    "graphile-worker, tuned": (GRAPHILE, "plain"),
+    "pg-boss, tuned": (PG_BOSS, "plain"),
+}
+
+
+class Runner:
+    def __init__(self, database: Postgres, scale: float) -> None:
+        self._database, self._scale = database, scale
+        self._jobs = round(BACKLOG * scale)
+        for peer in (ALKSTORE_NODE, GRAPHILE, PG_BOSS):
+            empty, full = f"{peer.package}-empty", f"{peer.package}-full"
+            database.create(empty)
+            with Program(peer, database.url(empty)) as program:
+                program.request("install")
+            database.create(full, empty)
+            with Program(peer, database.url(full)) as program:
+                program.request("connect")
+                program.request("fill", self._jobs)
+            database.vacuum(full)
+
+    @contextmanager
+    def _worker(self, case: Case, template: str) -> Iterator[Program]:
+        peer, workload = case
+        self._database.create("current", f"{peer.package}-{template}")
+        with Program(peer, self._database.url("current"), workload) as worker:
+            worker.request("work")
+            yield worker
+
+    def rate(self, case: Case) -> float:
+        """Return the jobs per second in a backlog."""
+        with self._worker(case, "full") as worker:
+            wait_for([worker], 1, WORKER_TIMEOUT_S)
+            started_at, first = wait_for([worker], self._jobs * 0.1, 1)
+            ended_at, last = wait_for([worker], self._jobs * 0.95, 2 * self._scale)
+        return (last - first) / (ended_at - started_at)
+
+    def cpu(self, case: Case) -> tuple[float, float]:
+        """Return the CPU microseconds of a lone job with its enqueue, and of an idle second."""
+        with self._worker(case, "empty") as worker:
+
+            def cpu_us(action: Callable[[], object]) -> float:
+                before_s = worker.cpu_s() + self._database.cpu_s()
+                action()
+                return 1e6 * (worker.cpu_s() + self._database.cpu_s() - before_s)
+
+            with Program(case[0], self._database.url("current"), case[1]) as producer:
+                producer.request("connect")
+                # Single jobs warm up the JIT compiler.
+                producer.request("enqueue_at", times(100, time.monotonic(), 2 * self._scale), [])
+                arrivals = times(LONE_RATE, time.monotonic(), 4 * self._scale)
+                lone_us = cpu_us(partial(producer.request, "enqueue_at", [], arrivals))
+            time.sleep(2 * self._scale)  # The producer's sessions end.
+            idle_s = 10 * self._scale  # It includes one check-in.
+            return lone_us / len(arrivals), cpu_us(partial(time.sleep, idle_s)) / idle_s
+
+
+def main() -> None:
+    parser = options.parser(__doc__, rounds=3)
+    parser.add_argument("--quick", action="store_true", help="one short round, as a smoke test")
+    args = parser.parse_args()
+    rounds = 1 if args.quick else args.rounds
+    if not installation.PYTHON.exists():
+        installation.create_environment(sys.executable)  # Only its Node.js is needed.
+    versions = [f"{peer.name} {installation.install(peer)}" for peer in (GRAPHILE, PG_BOSS)]
+    installation.copy_node_package()
+    with Server(durable=True, settings=SETTINGS) as server:
+        runner = Runner(Postgres(server), 0.3 if args.quick else 1)
+        rates = interleave([OURS, *RATE_PEERS.values()], runner.rate, rounds)
+        costs = interleave([OURS, DEFAULT], runner.cpu, rounds)
+    pairs = {f"Jobs/s: {title}": (rates[OURS], rates[case]) for title, case in RATE_PEERS.items()}
+    for index, title in enumerate(("for a lone job", "in an idle second")):
+        ours, theirs = ([each[index] for each in costs[case]] for case in (OURS, DEFAULT))
+        pairs[f"CPU µs {title}: graphile-worker, default"] = (ours, theirs)
+    rows = [(title, Figures(a), Figures(b), ratio(a, b)) for title, (a, b) in pairs.items()]
+    table = report.table(("", "alkstore", "Peer", "Ratio"), rows)
+    text = f"{table}\n\n{report.RELEASE}, {', '.join(versions)}; {installation.conditions()}."
+    report.save("nodejs.md", text + "\n")
+    print(text)
