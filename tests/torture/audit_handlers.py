@@ -29,6 +29,12 @@ KILLED = (
 )
 EXITED = f"the handler's process exited with status {CRASHED}"
 TIMED_OUT = f"TimeoutError: the handler took longer than {CHILD_TIMEOUT_S} s"
+# The errors with which it fails a job that has one attempt at a shutdown.
+INTERRUPTED = [
+    f"the handler was {state} at shutdown; its work may be half done, and max_attempts=1 keeps it "
+    "from starting again"
+    for state in ("cancelled", "still running")
+]
 
 
 def implied_claim(history: History, run: Call) -> Call:
@@ -50,6 +56,9 @@ def implied_operations(run: Call, stopped: dict[str, float], killed: set[str]) -
     worker = run.actor.partition(".")[0]  # A child process is named WORKER.PID.
     if (stopped_at := stopped.get(worker, math.inf)) < run.done:
         yield replace(unknown, name="release", arguments={"more": []}, start=stopped_at)
+        if run.arguments["row"].get("max_attempts", 1) == 1:  # A command does not know it.
+            for error in INTERRUPTED:
+                yield replace(unknown, name="fail", arguments={"more": [error]}, start=stopped_at)
     if run.arguments["row"]["queue"] == PROCESS_QUEUE:
         possible = {
             KILLED: run.actor in killed,

@@ -46,6 +46,7 @@ from alkstore.consume import maintenance
 from alkstore.django import framework, store
 from alkstore.django.tasks import current_job, on_dead, run, task_options
 from alkstore.django.testing import run_tasks
+from alkstore.worker import time_limits
 
 entered = ContextVar("entered", default=())
 loops = []
@@ -245,7 +246,15 @@ def decorated_stops():
     run_worker()
 
 
+def overruns():
+    """The task returns once the worker has found it to be overdue."""
+    time_limits._log_overdue = lambda *_: may_return.set()
+    work.using(timeout_s=0.5).enqueue("hangs")
+    run_worker()
+
+
 def stops():
+    time_limits._RETRY_AFTER_S = 0
     work.using(timeout_s=1).enqueue("hangs")
     async_work.using(timeout_s=1).enqueue("sleeps")
     if "--processes" in sys.argv:
