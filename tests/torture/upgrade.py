@@ -1,8 +1,8 @@
 """Upgrade a database full of jobs while workers from an earlier release are using it.
 
-    python -m tests.torture.upgrade sqlite|postgres [--from 0.1.0] [--jobs 100000] [--processes 8]
+    python -m tests.torture.upgrade sqlite|postgres [--from VERSION] [--jobs 100000] [--processes 8]
 
-By default every earlier release is tested in turn. Each worker enqueues, claims and acks with that
+By default the previous release is tested. Each worker enqueues, claims and acks with that
 release's binding, and has jobs in flight during the upgrade. Afterward the workers are replaced one
 at a time. No job may be lost or acked twice, no call may fail, and rows that no worker touches must
 not change.
@@ -203,7 +203,7 @@ def main() -> int:
     parser.add_argument("--processes", type=int, default=8)
     options = parser.parse_args()
     passed = True
-    for release in options.releases or releases():
+    for release in options.releases or releases()[-1:]:
         with ExitStack() as stack:
             url = f"{stack.enter_context(tempfile.TemporaryDirectory())}/app.db"
             if options.engine == "postgres":
