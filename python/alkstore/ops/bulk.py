@@ -81,10 +81,15 @@ class _Changed(Exception):
 
 def preview(views: Views, action: str, filter: JobFilter, *, time_limit_s: float | None) -> Preview:
     """Count the matching jobs to which the action applies. Pass the `bound` to `apply`."""
+    return preview_of(views, action, matching_ids(views, action, filter, time_limit_s))
+
+
+def preview_of(views: Views, action: str, job_ids: Iterable[int]) -> Preview:
+    """Count the results of a search, which may raise TimeoutError. `decode_bound` returns them."""
     found: set[int] = set()
     is_complete = True
     try:
-        for job_id in matching_ids(views, action, filter, time_limit_s):
+        for job_id in job_ids:
             if len(found) == _PREVIEW_JOBS:
                 is_complete = False
                 break
@@ -96,7 +101,7 @@ def preview(views: Views, action: str, filter: JobFilter, *, time_limit_s: float
 
 def apply(store: Store, views: Views, action: str, filter: JobFilter, bound: str) -> Iterator[int]:
     """Act on the jobs of a preview that still match. Yields a count after each commit."""
-    found_at, job_ids = _decode(bound)
+    found_at, job_ids = decode_bound(bound)
     return apply_to_found(store, views, action, filter, job_ids, found_at)
 
 
@@ -363,7 +368,8 @@ def _encode(found_at: int, job_ids: Iterable[int]) -> str:
     return urlsafe_b64encode(zlib.compress(text.encode())).decode().rstrip("=")
 
 
-def _decode(bound: str) -> tuple[int, list[int]]:
+def decode_bound(bound: str) -> tuple[int, list[int]]:
+    """Return the time of a preview, and the IDs that it counted."""
     try:
         stream = zlib.decompressobj()
         text = stream.decompress(urlsafe_b64decode(f"{bound}=="), _DIGITS * (_PREVIEW_JOBS + 1))

@@ -19,7 +19,7 @@ UNLISTED_STATES = {
     "unknown": "unknown jobs cannot be selected, because the database has no record of them",
 }
 _TEXTS = ("queue", "tenant", "task", "key", "idempotency_key", "payload", "error", "message")
-_MAX_CHARS = 1000
+MAX_CHARS = 1000
 _LATEST_ERROR = "(CASE WHEN state = 'dead' THEN last_error ELSE retry_error END)"
 
 
@@ -172,8 +172,8 @@ def _json_contains(views: Views, sql: str, text: str, ignore_case: bool) -> str:
 
 def _check_text(name: str, text: object) -> None:
     # An empty text is an error, so that an unset shell variable does not select every job.
-    if text is not None and not (isinstance(text, str) and 1 <= len(text) <= _MAX_CHARS):
+    if text is not None and not (isinstance(text, str) and 1 <= len(text) <= MAX_CHARS):
         raise InvalidOption(
-            f"invalid_option: {name} must be text of 1 to {_MAX_CHARS} characters, "
+            f"invalid_option: {name} must be text of 1 to {MAX_CHARS} characters, "
             f"not {short_repr(text)}"
         )

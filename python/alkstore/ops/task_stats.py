@@ -184,6 +184,13 @@ def describe_slowdown(slower: Row) -> str:
     )
 
 
+def describe_failures(failing: Row) -> str:
+    return (
+        f"{failing['failures']:,} of its {failing['runs']:,} runs in the last hour failed "
+        f"({format_rate(failing['rate'])})"
+    )
+
+
 def task_label(task: str) -> str:
     """Return a name that is visible even if the task's is empty or blank."""
     return task if task.strip() else repr(task) if task else "(no task)"

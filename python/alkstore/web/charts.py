@@ -38,6 +38,7 @@ class Chart:
     series: Sequence[Series]
     is_duration: bool = False
     capped: Collection[int] = ()  # the periods whose value is a lower bound
+    latest: int | None = None  # if it is not the value of the last period
     empty_message: str = "No worker has reported a run in this time."
 
     @cached_property
@@ -53,6 +54,8 @@ class Chart:
     def summary(self) -> str:
         peak, last = max(self.heights, key=self.heights.__getitem__), max(self.heights)
         highest, latest = (self.format(self.heights[n], n) for n in (peak, last))
+        if self.latest is not None:
+            latest = f"{self.latest:,}"
         return f"{'p95 peak' if self.is_duration else 'Peak'} {highest}, latest {latest}"
 
     @cached_property
@@ -109,21 +112,40 @@ def duration_chart(title: str, periods: range, histograms: Sequence[Mapping[int,
     return Chart(title, periods, series, is_duration=True)
 
 
-def backlog_chart(periods: range, ready: Sequence[int | None], capped: Collection[int]) -> Chart:
-    series = [Series("Most ready jobs", "main", ready)]
+def backlog_chart(
+    periods: range, ready: Sequence[int | None], capped: Collection[int], ready_now: int
+) -> Chart:
+    """`ready` has each period's largest sample. The last sample can be five minutes old."""
+    peaks = list(ready)
+    if any(peak is not None for peak in peaks):
+        peaks[-1] = max(peaks[-1] or 0, ready_now)
+    series = [Series("Most ready jobs", "main", peaks)]
     message = "No samples in this time. The backlog is sampled while a worker serves the queue."
-    return Chart("Backlog", periods, series, capped=capped, empty_message=message)
+    return Chart("Backlog", periods, series, capped=capped, latest=ready_now, empty_message=message)
 
 
-def read_queue_charts(views: Views, queue: str, span: str) -> list[Chart]:
-    """Return no charts for a role that was granted the other views by hand."""
+class QueueTrends(NamedTuple):
+    periods: range
+    ready: Sequence[int | None]
+    capped: Collection[int]
+    waited: Sequence[Mapping[int, int]]
+
+
+def read_queue_trends(views: Views, queue: str, span: str) -> QueueTrends | None:
+    """Return None for a role that was granted the other views by hand."""
     if not views.can_read("backlog_history", "task_activity"):
-        return []
+        return None
     periods = periods_of(span, views.now())
     waited = read_durations(views, periods, queue, None, "waited")
+    return QueueTrends(periods, *read_backlog(views, periods, queue), waited)
+
+
+def queue_charts(trends: QueueTrends | None, ready_now: int) -> list[Chart]:
+    if trends is None:
+        return []
     return [
-        backlog_chart(periods, *read_backlog(views, periods, queue)),
-        duration_chart("Waiting time", periods, waited),
+        backlog_chart(trends.periods, trends.ready, trends.capped, ready_now),
+        duration_chart("Waiting time", trends.periods, trends.waited),
     ]
 
 

@@ -1,6 +1,7 @@
 """A Django project that serves the dashboard. test_permissions.py runs it as a script."""
 
 import json
+import re
 import sys
 from io import StringIO
 from unittest.mock import patch
@@ -70,15 +71,18 @@ def login(name, *codenames, client=Client, **flags):
 
 def access(browser):
     """Return the status of a job's page, what it shows, and the status of a cancellation."""
+    from alkstore.web.selection import job_reference
+
     job_id = queue().enqueue("private")
     page = browser.get(f"/jobs/job?queue=q&id={job_id}")
-    cancel = browser.post(f"/jobs/cancel?queue=q&id={job_id}", headers=SAME_ORIGIN)
+    form = {"job": job_reference({"queue": "q", "job_id": job_id}), "once": job_id}
+    cancel = browser.post("/jobs/cancel", form, headers=SAME_ORIGIN)
     assert (queue().get_job(job_id) is None) == (cancel.status_code == 303)
-    shown = [text for text in ("private", "cancel?") if text in page.text]
+    shown = [text for text in ("private", "action=cancel") if text in page.text]
     return page.status_code, shown, cancel.status_code
 
 
-FULL_ACCESS = (200, ["private", "cancel?"], 303)
+FULL_ACCESS = (200, ["private", "action=cancel"], 303)
 
 
 def management_commands_work():
@@ -120,7 +124,7 @@ def only_an_operator_controls_schedules():
         for action in ("pause-schedule", "resume-schedule", "trigger-run"):
             answer = browser.post(f"/jobs/{action}?schedule=s", form, headers=SAME_ORIGIN)
             assert answer.status_code == status
-            assert answer.get("location", "").endswith("took=1") == (status == 303)
+            assert ("took=1" in answer.get("location", "")) == (status == 303)
 
 
 def only_an_operator_ends_claims():
@@ -130,8 +134,10 @@ def only_an_operator_ends_claims():
     store.queue("claimed").claim_one("gone")
     for codename, status in (("view_dashboard", 403), ("change_dashboard", 303)):
         browser = login(f"claims_{codename}", codename)
-        assert ("end-claims?worker=gone" in browser.get("/jobs/workers").text) == (status == 303)
-        answer = browser.post("/jobs/end-claims?worker=gone", headers=SAME_ORIGIN)
+        assert ("action=end-claims" in browser.get("/jobs/workers").text) == (status == 303)
+        question = browser.get("/jobs/confirm?action=end-claims&worker=gone").text
+        form = dict(re.findall(r'name="(job|once)" value="(.*?)"', question))
+        answer = browser.post("/jobs/end-claims?worker=gone", form, headers=SAME_ORIGIN)
         assert answer.status_code == status
         assert bool(store.queue("claimed").claim_one("next")) == (status == 303)
 
@@ -168,7 +174,7 @@ def the_setting_admits_all_staff():
 def a_setting_hides_payloads():
     root, viewer = login("discreet", is_superuser=True), login("support", "view_dashboard")
     with override_settings(ALKSTORE_DASHBOARD_PAYLOADS=False):
-        assert access(root) == (200, ["cancel?"], 303)
+        assert access(root) == (200, ["action=cancel"], 303)
         assert access(viewer) == (200, [], 403)
         assert "private" not in viewer.get("/jobs/jobs?queue=q").text
     assert "private" in viewer.get("/jobs/jobs?queue=q").text

@@ -138,7 +138,7 @@ def test_a_mounted_dashboard_works_with_the_login(
     cross_site = browser.post("/jobs/pause?queue=q", headers={"sec-fetch-site": "cross-site"})
     assert (cross_site.status_code, was_paused(sqlite_path)) == (403, False)
     answer = browser.post("/jobs/pause?queue=q")
-    assert answer.headers["location"] == "queue?queue=q&did=pause&took=1"
+    assert answer.headers["location"] == "./?did=pause&took=1&subject=q"
     assert was_paused(sqlite_path)
     form = {"concurrency": "2", "rate": "", "per_s": ""}
     assert browser.post("/jobs/limit?queue=q", data=form).status_code == 303
@@ -170,6 +170,6 @@ def test_the_dashboard_mounts_in_django_behind_the_admin_login(sqlite_path: Path
             "404 text/html; charset=utf-8 None",
             "307 text/html; charset=utf-8 ../dead",
             "403 text/plain; charset=utf-8 None",
-            "303 text/html; charset=utf-8 queue?queue=q&did=pause&took=1",
+            "303 text/html; charset=utf-8 ./?did=pause&took=1&subject=q",
         ]
         assert store.queue("q").resume()

@@ -11,7 +11,6 @@ import pytest
 import alkstore
 from alkstore.tasks import App, current_job
 from alkstore.web import app as dashboard
-from alkstore.web.pages import PAGES
 from tests.python.documents.guides import ROLES
 from tests.python.helpers import commands
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, client
@@ -80,9 +79,8 @@ def test_an_application_runs_with_the_recommended_roles(urls, capsys, caplog):
     assert "permission denied" not in caplog.text
 
     with client(dashboard(urls["monitor"], behind_login=True)) as browser:
-        for name in PAGES:
-            path = "/" if name == "queues" else f"/{name}"
-            answer = browser.get(path, params={"queue": "default", "id": parent})
+        for name in ("", "queue", "job", "workers", "schedules", "streams"):
+            answer = browser.get(f"/{name}", params={"queue": "default", "id": parent})
             assert answer.status_code == 200, name
         assert "ValueError" in browser.get("/dead").text
     with client(dashboard(urls["worker"], behind_login=True, write=True)) as browser:

@@ -12,7 +12,7 @@ from alkstore.ops.connections import connect_views
 from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_samples import Count, count_jobs, suggest_names
 from alkstore.ops.job_search import find_jobs, find_pages
-from alkstore.web import actions, pages
+from alkstore.web import actions, job_page
 from tests.python.helpers.batches import (
     add_children,
     batch,
@@ -21,7 +21,16 @@ from tests.python.helpers.batches import (
     set_batch_size,
 )
 from tests.python.helpers.commands import feed, objects
-from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
+from tests.python.helpers.dashboard import (
+    act,
+    confirm,
+    confirmations,
+    dashboard,
+    get,
+    post,
+    reference,
+)
+from tests.python.helpers.html import Page, client
 from tests.python.helpers.job_mixes import cost
 
 
@@ -130,7 +139,7 @@ def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, 
 
 
 CANCEL = ("cancel", "reports", "1", "--batch", "--yes")
-CANCEL_FORM = "cancel-batch?queue=reports&id=1"
+CANCEL_FORM = f"cancel-batch?job={reference('reports', 1)}"
 
 
 @pytest.mark.slow
@@ -165,13 +174,13 @@ def test_a_lost_reply_to_the_first_step_asks_to_repeat_the_cancel(
     with monkeypatch.context() as patch:
         patch.setattr(bulk, "cancel_batch", lose_reply)
         status, output, message = command(*CANCEL)
-        response = app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+        response = post(app, CANCEL_FORM)
     assert (bool(status), output, response.status_code) == (True, "", 503)
     assert "run the command again" in message
     assert "gone. Repeat it to continue." in response.text
     page = Page(app.get("/job?id=1").text)
-    assert ("The batch is being cancelled" in page.text, page.forms) == (True, [CANCEL_FORM])
-    app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+    assert ("The batch is being cancelled" in page.text, len(confirmations(page))) == (True, 1)
+    act(app, "job?id=1", "cancel-batch")
     assert listed(views) == []
 
 
@@ -186,7 +195,7 @@ def test_a_cancel_does_not_succeed_while_a_child_is_locked(
     child = store.queue("parts").claim_one("w")
     with ExitStack() as stack:
         child.heartbeat(9000, tx=stack.enter_context(store.transaction()))
-        response = app.post(f"/{CANCEL_FORM}", headers=SAME_ORIGIN_HEADERS)
+        response = post(app, CANCEL_FORM)
         assert response.status_code == 503
         assert "has locked some of its jobs. Repeat it" in response.text
         # The transaction ends when the command reports that it is waiting.
@@ -206,10 +215,7 @@ def test_the_live_children_of_a_dead_parent_can_be_cancelled(command, store, tar
     batch(store, 2)
     fail_all(store, "parts", "reports")
     store.queue("parts").revive([2])
-    assert (
-        CANCEL_FORM
-        in Page(client(web.app(target, behind_login=True, write=True)).get("/job?id=1").text).forms
-    )
+    assert confirmations(get(dashboard(target), "job?id=1"), "cancel-batch")
     assert command(*CANCEL)[1] == "job 1 in queue reports stays dead; children cancelled: 1\n"
     assert (command(*CANCEL)[0], sorted(listed(views))) == (3, [1, 3])
 
@@ -227,10 +233,9 @@ def test_a_bulk_revive_commits_children_before_their_parents(
     if way == "command":
         command("revive", "q", "--all")
     elif way == "error group":
-        app.post(f"/revive?queue=q&error=no&until={2**40}", headers=SAME_ORIGIN_HEADERS)
+        act(app, "alike?queue=q&group=no", "revive")
     else:
-        form = {"action": "revive", "job": [f"{n}:q" for n in range(1, 6)]}
-        app.post("/apply", data=form, headers=SAME_ORIGIN_HEADERS)
+        post(app, "revive", job=[reference("q", n) for n in range(1, 6)])
     assert results == [[3], [4], [5], [2], [1]]
     assert [job.id for job in store.queue("q").claim_batch("w", 9)] == [3, 4, 5]
 
@@ -277,7 +282,7 @@ def mixed(store, clock):
 @pytest.mark.slow
 @pytest.mark.usefixtures("mixed")
 def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkeypatch):
-    monkeypatch.setattr(pages, "_MAX_CHILDREN", 2)
+    monkeypatch.setattr(job_page, "_MAX_CHILDREN", 2)
     if engine == "postgres":
         target = request.getfixturevalue("roles").create("viewer")
     app = client(web.app(target, behind_login=True))
@@ -296,11 +301,11 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
 @pytest.mark.usefixtures("mixed")
 def test_the_dashboard_cancels_a_batch(target, views):
     app = client(web.app(target, behind_login=True, write=True))
-    forms = Page(app.get("/job?id=1").text).forms
-    assert forms == ["cancel?queue=reports&id=1", "cancel-batch?queue=reports&id=1"]
-    for count in (5, 0):
-        location = app.post(f"/{forms[1]}", headers=SAME_ORIGIN_HEADERS).headers["location"]
-        assert Page(app.get(f"/{location}").text).said == f"Jobs of the batch cancelled: {count}"
+    page = get(app, "job?id=1")
+    assert "children (3) still run" in get(app, *confirmations(page, "cancel")).text
+    question = get(app, *confirmations(page, "cancel-batch"))
+    assert "The job and its remaining children (3) are deleted permanently" in question.text
+    assert confirm(app, question).said == "Cancelled 5 jobs in the batch of job 1."
     assert listed(views) == [3]
 
 

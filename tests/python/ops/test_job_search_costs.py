@@ -12,7 +12,7 @@ from alkstore.ops.connections import connect_views
 from alkstore.ops.job_filter import JobFilter
 from alkstore.ops.job_samples import count_jobs, suggest_names
 from alkstore.ops.job_search import find_jobs
-from alkstore.web.pages import _read_live_jobs
+from alkstore.web.queue_pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, add_history, cost, deep_page, fill, filters, pages
 
 pytestmark = pytest.mark.slow

@@ -5,14 +5,18 @@ import json
 import psycopg
 import pytest
 
-from alkstore import web
 from alkstore.ops import cache, task_stats
 from alkstore.ops.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
-from tests.python.helpers.dashboard import get, post, seen
-from tests.python.helpers.html import Page, client
+from tests.python.helpers.dashboard import (
+    dashboard,
+    get,
+    post,
+    seen,
+)
+from tests.python.helpers.html import Page
 from tests.python.helpers.tiers import on_sqlite
 
 
@@ -87,12 +91,46 @@ def test_a_viewer_sees_the_slower_task_and_the_charts(target, engine, request):
     assert "Waiting time p95 peak 16ms, latest 16ms" in text
 
 
+def test_the_tasks_page_names_what_is_slow_or_failing_now(target, store, report, clock):
+    store.queue("q").enqueue(1)
+    for seconds, took_ms, done, failed in (
+        (0, 80, 900, 0),
+        (2 * 86400, 900, 900, 0),
+        (5 * 3600, 80, 19, 31),
+    ):
+        clock.advance(seconds)
+        report(
+            {"task": "Recovered", "done": done, "took": {took_ms: done}},
+            {"task": "Broken", "done": done, "retried": failed},
+        )
+    page = seen(target, "/tasks")
+    assert "Broken is failing. 31 of its 50 runs in the last hour failed (62%)." in page.text
+    assert [row[2:5] for row in page.rows[1:]] == [
+        ["", "950", "3.3% (62% last hour)"],
+        ["", "919", "0%"],
+    ]
+    assert "This task is failing." in seen(target, "/task?queue=q&task=Broken").text
+    assert "slower" not in seen(target, "/task?queue=q&task=Recovered").text
+    assert [row[0] for row in seen(target, "/tasks?task=bROKEN+&queue=Q").rows[1:]] == ["Broken"]
+
+
+def test_the_backlog_chart_ends_with_the_current_backlog(target, store, clock):
+    queue = store.queue("q")
+    queue.enqueue_batch(range(7))
+    check_in(store, "w", "q", 1)
+    queue.ack_batch(queue.claim_batch("w", 7))
+    assert "Backlog Peak 7, latest 0" in seen(target, "/queue?queue=q").text
+    queue.enqueue_batch(range(9))
+    assert "Backlog Peak 9, latest 9" in seen(target, "/queue?queue=q").text
+
+
 def test_the_overview_names_only_clear_slowdowns(target, report, clock):
     histograms = {  # two days ago, three hours ago, and now
         "few runs": ({80: 500}, {}, {900: 19}),
         "few earlier runs": ({80: 19}, {}, {900: 500}),
         "outliers": ({80: 500}, {}, {80: 94, 9000: 6}),
         "two speeds": ({8: 51, 900: 49}, {}, {8: 49, 900: 51}),
+        "recovered, with few runs": ({80: 500}, {900: 500}, {80: 3}),
         "recovered": ({80: 500}, {900: 500}, {80: 20}),
         "(other)": ({80: 500}, {}, {900: 500}),
         "doubled": ({80: 20}, {}, {160: 20}),
@@ -116,7 +154,7 @@ def test_the_overview_names_only_clear_slowdowns(target, report, clock):
 @on_sqlite
 @pytest.mark.usefixtures("slowed")
 def test_a_comparison_that_timed_out_is_repeated_after_a_minute(target, monkeypatch):
-    app = client(web.app(target, behind_login=True, write=True))
+    app = dashboard(target)
     for now, limit_s, text in ((1, -1, "timed out"), (60, None, "timed out"), (61, None, "resize")):
         monkeypatch.setattr(cache, "monotonic", lambda now=now: now)
         monkeypatch.setattr(task_stats, "_TIMEOUT_S", limit_s)
@@ -140,7 +178,7 @@ def test_the_overview_needs_no_grant_on_task_statistics(store, roles):
 def test_every_task_name_has_a_page(target, report, command):
     names = ["", " ", "(other)", "<script>'%s alkstore.x&a=#/", "\x1b[2J\n\u202e", "日" * 200]
     report(*({"task": name, "done": 1} for name in names))
-    browser = client(web.app(target, behind_login=True))
+    browser = dashboard(target, write=False)
     links = [link for link in Page(browser.get("/tasks").text).links if link.startswith("task?")]
     pages = [browser.get(link).text for link in links]
     assert [Page(html).rows[1][:2] for html in pages] == [["Last hour", "1"]] * len(names)
@@ -150,7 +188,7 @@ def test_every_task_name_has_a_page(target, report, command):
 
 @pytest.mark.slow
 def test_empty_pages_and_invalid_parameters(installed_target):
-    browser = client(web.app(installed_target, behind_login=True))
+    browser = dashboard(installed_target, write=False)
     for path in ("tasks", "tasks?queue=%00", "task?queue=q&task=%00", "queue?queue=q"):
         assert "No worker has reported" in browser.get(path).text
     assert browser.get("batches").status_code == 200
@@ -158,12 +196,7 @@ def test_empty_pages_and_invalid_parameters(installed_target):
     for path in (*invalid, "queue?queue=q&span=x", "batches?state=x", "batches?after=x"):
         assert browser.get(path).status_code == 400
     for path in ("tasks", "task?queue=q&task=a"):
-        assert (
-            client(web.app(installed_target, behind_login=True, payloads=False))
-            .get(path)
-            .status_code
-            == 404
-        )
+        assert dashboard(installed_target, write=False, payloads=False).get(path).status_code == 404
 
 
 @pytest.mark.parametrize(
@@ -171,6 +204,7 @@ def test_empty_pages_and_invalid_parameters(installed_target):
     [
         ({"hour": (20, 400, 800), "day": (500, 100, 300), "baseline": (900, 100, 300)}, 4),
         ({"day": (500, 100, 900), "baseline": (900, 100, 300)}, 3),  # for a part of the day
+        ({"hour": (3, 100, 300), "day": (500, 900, 900), "baseline": (900, 100, 300)}, None),
         ({"day": (50, 100, 900), "baseline": (900, 100, 300)}, None),
         ({"day": (1, 400, 400), "baseline": (7, 100, 120)}, 4),  # a nightly task
         ({"day": (1, 400, 400), "baseline": (7, 100, 300)}, None),
@@ -188,7 +222,7 @@ def test_a_slowdown_must_stand_out_from_noise(spans, factor):
 
 def test_axes_have_round_values_that_cover_the_peak():
     periods = range(0, 900, 300)
-    chart = backlog_chart(periods, [250_000, None, 0], {0})
+    chart = backlog_chart(periods, [250_000, None, 210], {0}, 0)
     assert [*chart.value_ticks.values()] == ["0", "100,000", "200,000", "300,000"]
     assert chart.summary == "Peak at least 250,000, latest 0"
     chart = duration_chart("Wait", periods, [{0: 1}, {}, {8: 18, 150_000: 1, 900_000: 1}])

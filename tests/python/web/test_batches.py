@@ -2,7 +2,7 @@
 
 import pytest
 
-from alkstore.web import batch_pages, pages
+from alkstore.web import batch_pages, job_page
 from tests.python.helpers.batches import add_children, batch
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.dashboard import seen
@@ -46,7 +46,7 @@ def test_a_viewer_sees_why_a_batch_waits(store, target, clock, engine, request, 
     )
     reasons = [row[-1] for row in seen(target, "/batches").rows[1:]]
     assert reasons == ["The queue off is paused.", "The tenant parts/tenant=acme is paused."]
-    monkeypatch.setattr(pages, "_MAX_EXAMINED", 4)
+    monkeypatch.setattr(job_page, "_MAX_EXAMINED", 4)
     assert "Only a part of this large batch was examined" in seen(target, "/job?id=1").text
 
 

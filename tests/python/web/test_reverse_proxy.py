@@ -131,8 +131,8 @@ def assert_works(browser, prefix="/jobs"):
     assert destination(browser.get(f"{prefix}/queue/?queue=a%26b")) == f"{prefix}/queue?queue=a%26b"
     assert browser.get(f"{prefix}/static").url.path == f"{prefix}/static/"
     for action in ("pause", "resume"):
-        result = destination(browser.post(f"{prefix}/{action}?queue=q"))
-        assert result == f"{prefix}/queue?queue=q&did={action}&took=1"
+        result = destination(browser.post(f"{prefix}/{action}?queue=q", data={"back": "workers"}))
+        assert result == f"{prefix}/workers?did={action}&took=1&subject=q"
     other_site = {"origin": "http://other.example"}
     assert browser.post(f"{prefix}/pause?queue=q", headers=other_site).status_code == 403
 

@@ -1,45 +1,57 @@
-// Refreshes the page every five seconds, unless the tab is hidden or the user is interacting with it.
-const errorBanner = document.getElementById("refresh-error");
+// Refreshes a live page every five seconds, and says so when it cannot.
+const REFRESH_MS = 5000;
+const SLOW_MS = 10000;
+const TIMEOUT_MS = 60000;
+const main = document.querySelector("main");
 let refreshedAt = new Date();
+let isRefreshing = false;
 
-function isEdited(field) {
-  return field.type === "checkbox" ? field.checked : field.value !== field.defaultValue;
+function showStale(reason) {
+  const time = refreshedAt.toISOString().slice(11, 19);
+  const text = reason && `This page is out of date. It was last refreshed at ${time} UTC. ${reason}`;
+  const notice = document.getElementById("refresh-error");
+  if (notice.textContent !== text) notice.textContent = text;
 }
 
-function isInUse(main) {
-  return (
-    main.querySelector(":active, :focus-visible") ||
-    !getSelection().isCollapsed ||
-    [...main.querySelectorAll("input")].some(isEdited)
-  );
-}
-
-async function refresh() {
-  const main = document.querySelector("main");
-  if (document.hidden || !("live" in main.dataset) || isInUse(main)) return;
-  const response = await fetch(location.href, { signal: AbortSignal.timeout(30000) });
+async function fetchAndShow() {
+  const response = await fetch(location.href, { signal: AbortSignal.timeout(TIMEOUT_MS) }).catch(() => {
+    throw new Error("The server does not answer.");
+  });
   if (response.redirected) return location.reload(); // the session expired, so show the login page
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
   const fresh = page.querySelector("main");
-  if (!response.ok || !fresh) throw (fresh?.querySelector("p") ?? page.body).textContent.trim();
-  if (isInUse(main)) return; // the user began while the page was loading
-  // Keep each section expanded or collapsed as the user left it.
-  const open = new Map([...main.querySelectorAll("details")].map((d) => [d.dataset.key, d.open]));
-  for (const d of fresh.querySelectorAll("details")) d.open = open.get(d.dataset.key) ?? d.open;
-  main.replaceWith(fresh);
+  if (!response.ok || !fresh) {
+    const message = (page.getElementById("error-message") ?? page.body).textContent.trim();
+    throw new Error(message.slice(0, 300) || `The server answers with status ${response.status}.`);
+  }
+  if (document.getElementById("error-message")) return location.reload(); // the outage is over
+  morph(main, fresh);
   document.title = page.title;
-  errorBanner.textContent = "";
+  document.querySelector("[data-until-refresh]")?.remove();
   refreshedAt = new Date();
+  showStale("");
+  document.dispatchEvent(new Event("refreshed"));
+}
+
+async function refresh() {
+  if (isRefreshing || document.hidden || !("live" in main.dataset)) return;
+  isRefreshing = true;
+  const slow = setTimeout(showStale, SLOW_MS, "The server is slow to answer.");
+  await fetchAndShow().catch((error) => showStale(error.message));
+  clearTimeout(slow);
+  isRefreshing = false;
 }
 
 async function refreshForever() {
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, 5000));
-    await refresh().catch((error) => {
-      errorBanner.textContent = `Refresh failed, showing data from ${refreshedAt.toLocaleTimeString()}: ${error}`;
-    });
+    await new Promise((resolve) => setTimeout(resolve, REFRESH_MS));
+    await refresh();
   }
 }
 
-history.replaceState(null, "", location.href.replace(/[?&]did=.*/, "")); // a reload must not repeat the message
+// A reload must not repeat an action's message, or submit a refused form again.
+if (main.dataset.url) history.replaceState(null, "", main.dataset.url + location.hash);
+document.addEventListener("visibilitychange", refresh);
+// A page that Back restores from memory would show old data, and forms that were already used.
+addEventListener("pageshow", (event) => event.persisted && location.reload());
 refreshForever();

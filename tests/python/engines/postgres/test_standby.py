@@ -14,7 +14,6 @@ import alkstore
 from alkstore import Event, Store, Unavailable, web
 from alkstore.consume import stream as stream_consumer
 from alkstore.engines import retries
-from alkstore.web.pages import PAGES
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
 from tests.python.helpers.clock import Clock, after
@@ -243,8 +242,8 @@ def test_the_cli_and_dashboard_show_the_same_on_a_standby(
         # The commands that doctor suggests repeat its --url.
         expected = there[1].replace(pair.primary.url, pair.standby.url)
         assert (look, here, there[2]) == (look, (there[0], expected, ""), "")
-    for name in PAGES:
-        path = f"/{name.replace('queues', '')}?queue=emails&id=1"
+    for name in ("", "queue", "job", "workers", "schedules", "streams"):
+        path = f"/{name}?queue=emails&id=1"
         first, second = (
             client(web.app(server.url, behind_login=True)).get(path) for server in pair
         )
