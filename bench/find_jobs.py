@@ -18,11 +18,11 @@ from functools import partial
 from statistics import median
 
 import alkstore
-from alkstore.ops.completed_jobs import find_completed
-from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import JobFilter
-from alkstore.ops.job_search import find_jobs
-from alkstore.ops.views import Views
+from alkstore._ops.connections import connect_views
+from alkstore._ops.jobs.completed_jobs import find_completed
+from alkstore._ops.jobs.job_filter import JobFilter
+from alkstore._ops.jobs.job_search import find_jobs
+from alkstore._ops.views import Views
 from bench.harness import options, report
 from bench.harness.databases import Database, temporary_databases
 from bench.harness.rounds import interleave

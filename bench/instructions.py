@@ -13,7 +13,7 @@ import sys
 import zipfile
 from collections.abc import Sequence
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from bench.harness import callgrind, options, report
 from tests.harness.server import CACHE, Server
 

@@ -14,7 +14,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing
 from tempfile import TemporaryDirectory
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from bench.harness import callgrind, options, report
 from tests.harness import releases
 from tests.harness.server import Server

@@ -16,7 +16,7 @@ from contextlib import suppress
 from functools import partial
 
 import alkstore
-from alkstore.consume.waiting import await_job, wait
+from alkstore.tasks.core.waiting import await_job, wait
 from bench.harness import options, report
 from bench.harness.databases import temporary_databases
 from bench.harness.rounds import interleave, ratio

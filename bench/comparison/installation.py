@@ -9,7 +9,7 @@ import subprocess
 import sys
 from pathlib import Path
 
-from alkstore.ops.artifacts import migration_script
+from alkstore._ops.installation.artifacts import migration_script
 from bench.harness import report
 from bench.harness.interpreters import describe
 from bench.harness.report import ROOT

@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from alkstore.engines.installers import parse_version
+from alkstore._engines.installers import parse_version
 from tests.generate import objects
 from tests.generate.catalog import ITEMS, KINDS
 from tests.generate.text import Outputs, array, markdown_table, with_regions, wrap

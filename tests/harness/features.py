@@ -17,8 +17,8 @@ from typing import Any
 import psycopg
 from psycopg import sql
 
-from alkstore.engines.installers import parse_version
-from alkstore.target import is_postgres
+from alkstore._engines.installers import parse_version
+from alkstore._engines.target import is_postgres
 
 # Selects a test's own rows from a view.
 OWN = "queue NOT LIKE '%used%'"

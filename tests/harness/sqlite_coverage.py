@@ -16,7 +16,7 @@ from typing import Any
 
 import apsw
 
-from alkstore.engines.installers import compose
+from alkstore._engines.installers import compose
 from tests.harness.sqlite_tap import CLOCK, ROOT, Case, apsw_driver, load, suite
 from tests.lint.sqlite import statement
 

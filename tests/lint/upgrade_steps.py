@@ -8,7 +8,7 @@ from __future__ import annotations
 import re
 from collections.abc import Mapping
 
-from alkstore.engines.installers import parse_version
+from alkstore._engines.installers import parse_version
 
 STORED = re.compile(r"CREATE (?:TABLE|TYPE|(?:UNIQUE )?INDEX \w+ ON) \S+\.(\w+)[^;]*")
 

@@ -14,7 +14,7 @@ from unittest.mock import patch
 
 import psycopg
 
-from alkstore.engines.installers import compose
+from alkstore._engines.installers import compose
 from tests.harness import coverage, isolation, pgtap, probes
 from tests.harness.server import Server
 from tests.mutants.mutations import SQL, Mutant, code_of, definitions_in

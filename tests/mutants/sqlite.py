@@ -11,7 +11,7 @@ from typing import Any
 
 import apsw
 
-from alkstore.engines.installers import compose
+from alkstore._engines.installers import compose
 from tests.harness import sqlite_coverage, sqlite_tap
 from tests.mutants.mutations import SQL, Mutant, code_of
 from tests.mutants.reach import cached_reach

@@ -9,7 +9,7 @@ from collections import Counter, defaultdict
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from alkstore.calls.rows import JOB_ID
+from alkstore._calls.rows import JOB_ID
 from tests.simulation.consumers import Consumer, WorkerProcess
 from tests.simulation.loop import START
 

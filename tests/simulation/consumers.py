@@ -6,9 +6,9 @@ from functools import partial
 from math import inf
 
 import alkstore
-from alkstore.calls import Round, RoundResult, SlowClaim
-from alkstore.calls.arguments import split_tenant
-from alkstore.consume.notices import takes_notices
+from alkstore._calls import Round, RoundResult, SlowClaim
+from alkstore._calls.arguments import split_tenant
+from alkstore._consume.notices import takes_notices
 from alkstore.worker import HandlerLookup, Route
 from alkstore.worker.dispatcher import Dispatcher
 from alkstore.worker.state import Caller, Shutdown

@@ -9,15 +9,15 @@ from functools import partial
 from types import SimpleNamespace
 from unittest.mock import patch
 
-from alkstore.consume import maintenance
-from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.engines import notifier
-from alkstore.engines.postgres import connections, pool
-from alkstore.engines.postgres import notifier as postgres_notifier
-from alkstore.engines.postgres.engine import _PooledSession
-from alkstore.engines.sqlite import notifier as sqlite_notifier
-from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.wakeup import Wakeup
+from alkstore._consume import maintenance
+from alkstore._consume.claimed_job import ClaimedJob
+from alkstore._engines import notifier
+from alkstore._engines.postgres import connections, pool
+from alkstore._engines.postgres import notifier as postgres_notifier
+from alkstore._engines.postgres.engine import _PooledSession
+from alkstore._engines.sqlite import notifier as sqlite_notifier
+from alkstore._engines.sqlite.engine import SqliteSession
+from alkstore.stop import Wakeup
 from alkstore.worker import dispatcher, heartbeats
 from alkstore.worker.executors.base import InProcessExecutor
 from alkstore.worker.state import Health

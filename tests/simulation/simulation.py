@@ -6,8 +6,8 @@ import re
 from contextlib import ExitStack
 from random import Random
 
-from alkstore.calls import Round, RoundResult
-from alkstore.calls.rows import JOB_ID
+from alkstore._calls import Round, RoundResult
+from alkstore._calls.rows import JOB_ID
 from tests.simulation.checks import Checks, Job
 from tests.simulation.consumers import LoopsProcess, WorkerProcess
 from tests.simulation.loop import START, Loop, Process

@@ -2,7 +2,7 @@
 
 from functools import partial
 
-from alkstore.calls.reserved import NOTICE_TENANT
+from alkstore._calls.reserved import NOTICE_TENANT
 from tests.simulation.consumers import MAX_BACKOFF_S
 
 ARRIVALS_S = 6.0

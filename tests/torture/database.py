@@ -9,7 +9,7 @@ from contextlib import contextmanager
 import psycopg
 
 import alkstore
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.model.drivers import OUTBOX, Postgres, Sqlite
 from tests.model.tenants import base_queue, is_tenant, prefix
 from tests.torture.journal import Aborted

@@ -22,7 +22,7 @@ from pathlib import Path
 from typing import Any, NamedTuple
 
 import alkstore
-from alkstore.target import is_postgres
+from alkstore._engines.target import is_postgres
 from tests.harness.features import use_every_feature
 from tests.harness.releases import ROOT, releases, unpacked
 from tests.harness.server import Server

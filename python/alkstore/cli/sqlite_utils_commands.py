@@ -11,13 +11,13 @@ from typing import Any
 import click
 import sqlite_utils
 
-from ..engines.installers import SCHEMA_VERSION
+from .._engines.installers import SCHEMA_VERSION
+from .._ops.connections import connect_views
+from .._ops.jobs.job_filter import JobFilter
+from .._ops.jobs.job_search import find_pages
+from .._ops.text.durations import duration
+from .._ops.text.timestamps import timestamp
 from ..errors import AlkstoreError
-from ..ops.connections import connect_views
-from ..ops.job_filter import JobFilter
-from ..ops.job_search import find_pages
-from ..ops.timestamps import timestamp
-from ..runner.durations import duration
 from ..store import open as open_store
 from ..store import run_installer
 from .payloads import enqueue_lines, read_payload

@@ -13,9 +13,9 @@ from traceback import extract_tb
 from typing import Any, NamedTuple
 from weakref import WeakValueDictionary
 
+from .._engines.target import Target, url
+from .._engines.target.postgres import RenewableUrl, location
 from ..errors import AlkstoreError
-from ..target import Target, url
-from ..target.postgres import RenewableUrl, location
 
 log = logging.getLogger("alkstore")
 

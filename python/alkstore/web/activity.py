@@ -6,7 +6,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, field
 from itertools import zip_longest
 
-from ..ops.views import Row
+from .._ops.views import Row
 
 MINUTES = 60  # the number of bars in a chart
 # Run-time percentiles cover only this many recent minutes.

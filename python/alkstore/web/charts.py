@@ -12,9 +12,9 @@ from functools import cached_property
 from itertools import count
 from typing import NamedTuple
 
-from ..ops.task_stats import format_ms
-from ..ops.trends import percentile, periods_of, read_backlog, read_durations
-from ..ops.views import Views
+from .._ops.monitoring.task_stats import format_ms
+from .._ops.monitoring.trends import percentile, periods_of, read_backlog, read_durations
+from .._ops.views import Views
 
 _MAX_INTERVALS = 4  # on the vertical axis
 _DAY_S = 86400

@@ -16,9 +16,9 @@ from typing import NamedTuple
 
 from starlette.exceptions import HTTPException
 
-from ..calls.reserved import ACTION_LOCK_PREFIX
+from .._calls.reserved import ACTION_LOCK_PREFIX
+from .._ops.views import Views
 from ..errors import AlkstoreError, Unavailable
-from ..ops.views import Views
 from ..store import Store
 
 _KEEP_S = 86400

@@ -4,9 +4,9 @@ from __future__ import annotations
 
 from collections.abc import Collection, Mapping
 
-from ..calls.arguments import split_tenant
-from ..calls.reserved import TENANT_MARK
-from ..ops.queue_parts import known_queues
+from .._calls.arguments import split_tenant
+from .._calls.reserved import TENANT_MARK
+from .._ops.monitoring.queue_parts import known_queues
 from .cached_views import CachedViews
 from .parameters import EXACT_CRITERIA
 

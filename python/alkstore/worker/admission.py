@@ -10,8 +10,8 @@ from contextlib import suppress
 from math import inf
 from queue import Empty, SimpleQueue
 
-from ..calls.arguments import split_tenant
-from ..engines.retries import LogThrottle
+from .._calls.arguments import split_tenant
+from .._engines.retries import LogThrottle
 from ..stop import StopToken
 
 log = logging.getLogger("alkstore")

@@ -7,10 +7,10 @@ import time
 from collections import deque
 from collections.abc import Iterator
 
-from ..calls import chunks
-from ..engines.interface import Session
-from ..engines.retries import Backoff
-from ..engines.sqlite.errors import is_file_error
+from .._calls import chunks
+from .._engines.interface import Session
+from .._engines.retries import Backoff
+from .._engines.sqlite.errors import is_file_error
 from ..errors import Busy, StoreClosed, Unavailable
 from .state import Settings, Shutdown
 

@@ -9,10 +9,10 @@ from collections.abc import Iterator
 from datetime import timedelta
 from typing import Any
 
-from ..calls import Calls, chunks
-from ..calls.workers import check_in_tasks
-from ..consume.maintenance import Maintenance
-from ..engines.interface import Session
+from .._calls import Calls, chunks
+from .._calls.workers import check_in_tasks
+from .._consume.maintenance import Maintenance
+from .._engines.interface import Session
 from ..errors import Busy, StoreClosed, Unavailable
 
 # The limits of the contract's [check-in-tasks] clause. One more entry is left for "(other)".

@@ -13,8 +13,8 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, Retry, StopToken, Worker
-from alkstore.calls.arguments import Duration
-from alkstore.queue_base import Options
+from alkstore._calls.arguments import Duration
+from alkstore.queue import Options
 from alkstore.tasks import App
 from alkstore.tasks.app import TaskOptions
 from alkstore.tasks.task import CallOptions

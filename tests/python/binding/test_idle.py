@@ -11,7 +11,7 @@ from typing import Any
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.clock import Clock
 
 pytestmark = pytest.mark.slow

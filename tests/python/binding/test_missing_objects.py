@@ -10,8 +10,8 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION
-from alkstore.engines.sqlite import installation
+from alkstore._engines.installers import SCHEMA_VERSION
+from alkstore._engines.sqlite import installation
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.lint.sqlite import schema

@@ -20,7 +20,7 @@ from alkstore import (
     Unavailable,
     VersionMismatch,
 )
-from alkstore.engines.installers import SCHEMA_VERSION
+from alkstore._engines.installers import SCHEMA_VERSION
 from tests.harness.server import free_port
 
 
@@ -184,7 +184,7 @@ def test_a_postgresql_database_without_the_schema_raises_not_installed(
 def test_a_missing_postgresql_driver_is_reported_with_the_pip_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    monkeypatch.delitem(sys.modules, "alkstore.engines.postgres.engine", raising=False)
+    monkeypatch.delitem(sys.modules, "alkstore._engines.postgres.engine", raising=False)
     monkeypatch.setitem(sys.modules, "psycopg", None)
     with pytest.raises(Unavailable, match=r'pip install "psycopg\[binary\]"'):
         alkstore.open("postgresql://localhost/app")

@@ -27,7 +27,7 @@ from alkstore import (
     StoreClosed,
     Worker,
 )
-from alkstore.calls.arguments import outbox_queue_name
+from alkstore._calls.arguments import outbox_queue_name
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.names import (
     BAD_NAMES,

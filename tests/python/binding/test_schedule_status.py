@@ -5,7 +5,7 @@ from datetime import UTC, datetime, timedelta
 import pytest
 
 import alkstore
-from alkstore.calls.schedule_query import schedule_query
+from alkstore._calls.schedule_query import schedule_query
 
 PAST = datetime(2020, 1, 1, tzinfo=UTC)
 FUTURE = datetime(2100, 1, 1, tzinfo=UTC)

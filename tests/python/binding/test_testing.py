@@ -14,7 +14,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, Store
-from alkstore.calls.transaction import AsyncTx
+from alkstore._calls.transaction import AsyncTx
 from alkstore.testing import drain, enqueued
 from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.tiers import on_sqlite

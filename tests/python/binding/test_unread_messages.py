@@ -6,7 +6,7 @@ import pytest
 
 import alkstore
 from alkstore import AlkstoreError
-from alkstore.engines import notifier
+from alkstore._engines import notifier
 from tests.python.helpers.waiting import until
 
 pytestmark = pytest.mark.sync_only

@@ -6,7 +6,7 @@ from concurrent.futures import ThreadPoolExecutor
 import pytest
 
 from alkstore import Store
-from alkstore.wakeup import Wakeup
+from alkstore.stop import Wakeup
 from tests.python.helpers.consumers import Consumer, ConsumerSpy, until_idle
 
 

@@ -9,8 +9,8 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.calls import chunks, postgres, sqlite
-from alkstore.ops.bulk import change_in_batches
+from alkstore._calls import chunks, postgres, sqlite
+from alkstore._ops.jobs.bulk import change_in_batches
 from tests.python.helpers.batches import (
     bury,
     dead_ids,

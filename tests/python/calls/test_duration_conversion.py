@@ -8,7 +8,7 @@ from fractions import Fraction
 import pytest
 
 from alkstore import InvalidOption
-from alkstore.calls.arguments import seconds, whole_seconds
+from alkstore._calls.arguments import seconds, whole_seconds
 
 
 @pytest.mark.parametrize(

@@ -8,7 +8,7 @@ from contextlib import closing
 import psycopg
 import pytest
 
-from alkstore.calls import Round, listings
+from alkstore._calls import Round, listings
 from tests.python.helpers.tiers import on_sqlite
 
 

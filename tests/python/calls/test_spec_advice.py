@@ -10,7 +10,7 @@ import pytest
 
 import alkstore
 from alkstore import InvalidSpec
-from alkstore.calls.specs import invalid_spec
+from alkstore._calls.specs import invalid_spec
 
 SUGGESTIONS = {
     "90m": "@every 90m",

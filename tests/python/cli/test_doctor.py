@@ -6,7 +6,7 @@ import pytest
 
 import alkstore
 from alkstore import web
-from alkstore.ops import views
+from alkstore._ops import views
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects

@@ -12,8 +12,8 @@ from itertools import groupby
 
 import pytest
 
-from alkstore.ops.timestamps import timestamp
-from alkstore.runner.durations import duration
+from alkstore._ops.text.durations import duration
+from alkstore._ops.text.timestamps import timestamp
 
 ROUNDS = 2000
 NOISE = "0123456789" * 2 + "-+:., TZWmshdMe_/\r\u2212\u0663"

@@ -6,9 +6,9 @@ from contextlib import closing
 import pytest
 
 import alkstore
-from alkstore.calls import chunks
+from alkstore._calls import chunks
+from alkstore._ops import erasure
 from alkstore.cli.main import main
-from alkstore.ops import erasure
 from tests.python.helpers.erasure import search, step
 
 

@@ -1,7 +1,7 @@
 """`alkstore get` explains why a batch waits. web/test_batches.py covers each reason."""
 
+from alkstore._ops.batches import batch_waits
 from alkstore.cli.commands import get_job
-from alkstore.ops import batch_waits
 from tests.python.helpers.batches import add_children, batch
 
 

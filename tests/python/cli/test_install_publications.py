@@ -10,8 +10,8 @@ import psycopg
 import pytest
 from psycopg import sql
 
+from alkstore._engines.installers import SCHEMA_VERSION
 from alkstore.cli.commands import installation
-from alkstore.engines.installers import SCHEMA_VERSION
 from alkstore.errors import Unavailable
 from tests.harness.server import Server
 from tests.python.helpers.commands import run

@@ -6,7 +6,7 @@ import shlex
 
 import pytest
 
-from alkstore.ops import pauses
+from alkstore._ops import pauses
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
 from tests.python.helpers.manual import ROOT, blocks, run

@@ -7,7 +7,7 @@ from datetime import UTC, datetime
 import pytest
 
 import alkstore
-from alkstore.ops import schedules
+from alkstore._ops import schedules
 from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.commands import Command, feed, objects
 from tests.python.helpers.tiers import on_sqlite

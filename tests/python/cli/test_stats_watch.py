@@ -18,8 +18,8 @@ from contextlib import contextmanager, suppress
 import pytest
 
 import alkstore
+from alkstore._ops.views import Views
 from alkstore.cli.commands import status as _cli_stats
-from alkstore.ops.views import Views
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import run
 from tests.python.helpers.outage import outage

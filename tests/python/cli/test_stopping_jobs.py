@@ -3,8 +3,8 @@
 import pytest
 
 import alkstore
-from alkstore.ops.connections import connect_views
-from alkstore.ops.job_samples import count_jobs
+from alkstore._ops.connections import connect_views
+from alkstore._ops.jobs.job_samples import count_jobs
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import failure, objects, run
 from tests.python.helpers.workers import execute

@@ -6,8 +6,8 @@ import io
 
 import pytest
 
+from alkstore._ops.connections import connect_views
 from alkstore.cli.main import parser
-from alkstore.ops.connections import connect_views
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
 from tests.python.helpers.metrics import samples

@@ -6,8 +6,8 @@ import sys
 
 import pytest
 
+from alkstore._engines.installers import installer
 from alkstore.cli.commands.work import ShellHandler
-from alkstore.engines.installers import installer
 from tests.python.helpers.commands import working
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import record

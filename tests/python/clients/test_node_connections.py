@@ -11,7 +11,7 @@ from urllib.parse import urlsplit
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
 from tests.python.helpers.example_workers import EXAMPLES, ExampleWorker

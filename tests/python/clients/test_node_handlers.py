@@ -7,7 +7,7 @@ from contextlib import closing
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.nodejs import NODE_24
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import is_gone

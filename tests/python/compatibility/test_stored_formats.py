@@ -9,7 +9,7 @@ from datetime import datetime, timedelta
 import pytest
 
 import alkstore
-from alkstore.engines.installers import parse_version
+from alkstore._engines.installers import parse_version
 from tests.harness.features import data_preserved, use_every_feature
 from tests.harness.releases import FORMATS, installer, releases
 from tests.lint.upgrade_steps import stored_objects

@@ -7,8 +7,8 @@ from contextlib import contextmanager
 import pytest
 
 import alkstore
-from alkstore.calls import postgres, sqlite
-from alkstore.consume import maintenance, scheduler
+from alkstore._calls import postgres, sqlite
+from alkstore._consume import maintenance, scheduler
 from tests.python.helpers.batches import dead_ids, record_results, set_batch_size
 from tests.python.helpers.schedules import LONG_AGO
 from tests.python.helpers.waiting import until

@@ -12,8 +12,8 @@ import pytest
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Worker
-from alkstore.consume import maintenance
-from alkstore.consume.maintenance import QueueActivity, _histogram
+from alkstore._consume import maintenance
+from alkstore._consume.maintenance import QueueActivity, _histogram
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.consumers import Consumer
 from tests.python.helpers.tiers import on_sqlite

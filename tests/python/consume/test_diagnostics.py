@@ -9,7 +9,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.consume.claimed_job import ClaimedJob, send_heartbeats
+from alkstore._consume.claimed_job import ClaimedJob, send_heartbeats
 from tests.python.helpers.waiting import until
 
 

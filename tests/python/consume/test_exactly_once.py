@@ -18,7 +18,7 @@ from sqlalchemy.pool import NullPool
 
 import alkstore
 from alkstore import AlkstoreError, StopToken
-from alkstore.consume import stream as stream_consumer
+from alkstore._consume import stream as stream_consumer
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.waiting import until
 

@@ -10,8 +10,8 @@ import pytest
 
 import alkstore
 from alkstore import AlkstoreError, Store
-from alkstore.calls import CheckIn
-from alkstore.consume.maintenance import _CHECK_IN_INTERVAL_S, Maintenance, QueueActivity
+from alkstore._calls import CheckIn
+from alkstore._consume.maintenance import _CHECK_IN_INTERVAL_S, Maintenance, QueueActivity
 from tests.python.helpers.clock import START
 from tests.python.helpers.workers import execute, warnings
 

@@ -18,7 +18,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Queue, Store
-from alkstore.wakeup import Wakeup
+from alkstore.stop import Wakeup
 from tests.python.helpers.consumers import (
     SOON,
     Consumer,

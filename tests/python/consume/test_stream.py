@@ -26,7 +26,7 @@ from alkstore import (
     StoreClosed,
     Stream,
 )
-from alkstore.consume import stream as stream_consumer
+from alkstore._consume import stream as stream_consumer
 from tests.python.helpers.consumers import (
     Consumer,
     ConsumerSpy,

@@ -12,8 +12,8 @@ from urllib.parse import urlsplit
 import pytest
 
 import alkstore
-from alkstore.consume import waiting
-from alkstore.consume.waiting import await_job, wait
+from alkstore.tasks.core import waiting
+from alkstore.tasks.core.waiting import await_job, wait
 from tests.harness import pgbouncer
 from tests.python.helpers.outage import outage
 from tests.python.helpers.tiers import on_sqlite

@@ -42,7 +42,7 @@ except ImportError:
     from django.tasks import signals, task
 
 from alkstore import Fail, Retry, StopToken, Worker
-from alkstore.consume import maintenance
+from alkstore._consume import maintenance
 from alkstore.django import framework, store
 from alkstore.django.tasks import current_job, on_dead, run, task_options
 from alkstore.django.testing import run_tasks

@@ -14,10 +14,10 @@ from alkstore.django import store
 from alkstore.django.deploy.project import Loader, _describe
 from alkstore.django.framework import Task
 from alkstore.django.tasks import Cron, task_options
-from alkstore.taskcore.deploy.startup import Startup
-from alkstore.taskcore.schedules.keyed_schedules import KeyedSchedules
-from alkstore.taskcore.schedules.periodic import register
-from alkstore.taskcore.schedules.schedule_rows import PeriodicTask, stored_schedules
+from alkstore.tasks.core.deploy.startup import Startup
+from alkstore.tasks.core.schedules.keyed_schedules import KeyedSchedules
+from alkstore.tasks.core.schedules.periodic import register
+from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask, stored_schedules
 
 task = import_module(Task.__module__.removesuffix(".base")).task
 YEARLY = Cron("0 8 1 1 *", "Asia/Tokyo")

@@ -62,7 +62,7 @@ else:
 
 import alkstore.django
 from alkstore import AlkstoreError, Fail, Retry, Snooze, StopToken
-from alkstore.consume import maintenance
+from alkstore._consume import maintenance
 from alkstore.django.tasks import task_options
 from alkstore.django.testing import run_tasks
 from alkstore.tasks import App, current_job

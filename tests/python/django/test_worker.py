@@ -15,7 +15,7 @@ from pathlib import Path
 import pytest
 
 import alkstore
-from alkstore.taskcore.schedules.periodic import stored_schedules
+from alkstore.tasks.core.schedules.periodic import stored_schedules
 from tests.harness.pythons import ROOT
 from tests.python.helpers.django_example import EXAMPLE, database, manage, output, python, running
 from tests.python.helpers.waiting import until
@@ -103,7 +103,7 @@ def test_reload_and_processes_keep_the_settings_option(blog):
 
 
 def test_a_worker_restores_the_schedule_that_another_version_removed(blog):
-    often = "from alkstore.taskcore.deploy import restorer; restorer._CHECK_S = 0.1"
+    often = "from alkstore.tasks.core.deploy import restorer; restorer._CHECK_S = 0.1"
     Path("src/blog/tasks.py").write_text(TASKS + PERIODIC + often)
     with running([*DJANGO_ADMIN, "alkstore_worker", *PROJECT]) as worker:
         assert "hello\n" in worker.stdout

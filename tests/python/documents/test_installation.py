@@ -13,7 +13,7 @@ import pytest
 from packaging.requirements import Requirement
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION
+from alkstore._engines.installers import SCHEMA_VERSION
 from tests.harness import releases
 from tests.python.helpers import commands
 from tests.python.helpers.manual import BLOCK, QUICKSTART, ROOT, URL, blocks, run

@@ -11,7 +11,7 @@ import psycopg
 import pytest
 from psycopg import sql
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.manual import ROOT, blocks, run
 
 pytestmark = pytest.mark.slow

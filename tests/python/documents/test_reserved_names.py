@@ -5,7 +5,7 @@ import re
 import pytest
 
 import alkstore
-from alkstore.calls import reserved
+from alkstore._calls import reserved
 from tests.harness.releases import ROOT
 
 pytestmark = pytest.mark.slow

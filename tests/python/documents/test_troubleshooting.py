@@ -9,8 +9,8 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
-from alkstore.ops.findings import TITLES
+from alkstore._engines.installers import OLDEST_SCHEMA, SCHEMA_VERSION
+from alkstore._ops.monitoring.findings import TITLES
 from alkstore.tasks import App
 from tests.harness import releases
 from tests.harness.features import use_every_feature

@@ -15,7 +15,7 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.runner import run
+from alkstore.cli.worker_process import run
 from alkstore.worker import state
 from tests.harness import pgbouncer
 from tests.harness.front import (

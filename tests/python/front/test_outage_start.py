@@ -17,9 +17,9 @@ import pytest
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.consume.waiting import wait
-from alkstore.taskcore.deploy.startup import Startup
 from alkstore.tasks import App, current_job
+from alkstore.tasks.core.deploy.startup import Startup
+from alkstore.tasks.core.waiting import wait
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.outage import outage
 from tests.python.helpers.waiting import until

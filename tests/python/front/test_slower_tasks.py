@@ -4,7 +4,7 @@ import json
 
 import psycopg
 
-from alkstore.ops import task_stats
+from alkstore._ops.monitoring import task_stats
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.dashboard import seen

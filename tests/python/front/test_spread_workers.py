@@ -19,9 +19,10 @@ from starlette.testclient import TestClient
 
 import alkstore
 import alkstore.web
-from alkstore.consume import tenant_listing, waiting
-from alkstore.runner import run
+from alkstore._consume import tenant_listing
+from alkstore.cli.worker_process import run
 from alkstore.tasks import App
+from alkstore.tasks.core import waiting
 from tests.harness.front import rows, shards_of
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.outage import outage

@@ -9,7 +9,7 @@ from contextlib import AbstractAsyncContextManager, contextmanager
 from typing import Any, TypeVar
 
 import alkstore
-from alkstore.calls.methods import execute_async
+from alkstore._calls.methods import execute_async
 from alkstore.store import StoreCalls
 
 T = TypeVar("T")

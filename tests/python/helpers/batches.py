@@ -1,6 +1,6 @@
 """Helpers for testing batched operations: batch size, call recording and dead-letter backlogs."""
 
-from alkstore.calls import chunks, postgres, sqlite
+from alkstore._calls import chunks, postgres, sqlite
 
 
 def set_batch_size(monkeypatch, n):

@@ -16,16 +16,16 @@ import psycopg
 import pytest
 
 from alkstore import Event, JobHandle, Queue, StopToken, Store, Stream
-from alkstore.calls import sqlite
-from alkstore.consume import queue as queue_consumer
-from alkstore.consume import stream as stream_consumer
-from alkstore.consume.claimers import Claimers
-from alkstore.consume.polls import Poller
-from alkstore.consume.queue_state import State
-from alkstore.engines.notifier import Notifier
-from alkstore.engines.postgres.notifier import _Channels
-from alkstore.engines.sqlite.engine import SqliteSession
-from alkstore.wakeup import Wakeup
+from alkstore._calls import sqlite
+from alkstore._consume import queue as queue_consumer
+from alkstore._consume import stream as stream_consumer
+from alkstore._consume.claimers import Claimers
+from alkstore._consume.polls import Poller
+from alkstore._consume.queue_state import State
+from alkstore._engines.notifier import Notifier
+from alkstore._engines.postgres.notifier import _Channels
+from alkstore._engines.sqlite.engine import SqliteSession
+from alkstore.stop import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import JOBS, execute
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import psycopg
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.harness.server import Server
 
 _numbers = itertools.count(1)

@@ -5,7 +5,7 @@ import subprocess
 from contextlib import contextmanager
 from pathlib import Path
 
-from alkstore.ops.artifacts import extension_files
+from alkstore._ops.installation.artifacts import extension_files
 from tests.harness import releases
 from tests.harness.server import Server
 

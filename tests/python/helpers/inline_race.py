@@ -6,8 +6,8 @@ from threading import Event
 from typing import Any
 from unittest.mock import patch
 
-from alkstore.taskcore.inline import Inline
-from alkstore.taskcore.inline.jobs import OwnJobs
+from alkstore.tasks.core.inline import Inline
+from alkstore.tasks.core.inline.jobs import OwnJobs
 
 
 def second_call_overtakes(first: Callable[[], object], second: Callable[[], object]) -> None:

@@ -9,9 +9,9 @@ from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 
 from alkstore import Store
-from alkstore.ops.job_filter import JobFilter
-from alkstore.ops.job_search import JobPage, find_jobs, find_pages
-from alkstore.ops.views import Row, Views
+from alkstore._ops.jobs.job_filter import JobFilter
+from alkstore._ops.jobs.job_search import JobPage, find_jobs, find_pages
+from alkstore._ops.views import Row, Views
 
 PAGE = 50
 FEW = 120  # enough for a second page

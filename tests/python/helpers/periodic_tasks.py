@@ -7,9 +7,9 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from alkstore.taskcore.schedules.calendars import Cron, Daily
-from alkstore.taskcore.schedules.periodic import register, stored_schedules
-from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
+from alkstore.tasks.core.schedules.calendars import Cron, Daily
+from alkstore.tasks.core.schedules.periodic import register, stored_schedules
+from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask
 from alkstore.testing import drain
 from tests.python.helpers.clock import START
 

@@ -10,7 +10,7 @@ from pathlib import Path
 import psycopg
 import pytest
 
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore._engines.installers import SCHEMA_VERSION, installer
 
 SOURCES = Path(__file__).parents[3] / "sql/postgres"
 UNINSTALL = (SOURCES / "uninstall.sql").read_text()

@@ -5,9 +5,9 @@ from __future__ import annotations
 import random
 
 import alkstore
-from alkstore.taskcore.schedules.calendars import Daily
-from alkstore.taskcore.schedules.periodic import register
-from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
+from alkstore.tasks.core.schedules.calendars import Daily
+from alkstore.tasks.core.schedules.periodic import register
+from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 

@@ -10,7 +10,7 @@ from contextlib import closing, contextmanager, suppress
 from pathlib import Path
 from unittest.mock import patch
 
-from alkstore.engines.sqlite import engine
+from alkstore._engines.sqlite import engine
 
 
 @contextmanager

@@ -8,7 +8,7 @@ from typing import Any
 
 import apsw
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 
 CLOCK = Path(__file__).parents[2] / "sql/sqlite/clock.sql"  # stands still at 1000000000
 

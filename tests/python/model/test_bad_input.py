@@ -10,7 +10,7 @@ from random import Random
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.model.drivers import Postgres, Sqlite
 from tests.model.fuzzer import Fuzzer, PostgresFuzzer, SqliteFuzzer, prepare
 

@@ -6,12 +6,12 @@ import pytest
 
 import alkstore
 from alkstore import web
+from alkstore._ops.connections import connect_views
+from alkstore._ops.jobs import bulk, job_samples, job_search
+from alkstore._ops.jobs.job_filter import JobFilter
+from alkstore._ops.jobs.job_samples import Count, count_jobs, suggest_names
+from alkstore._ops.jobs.job_search import find_jobs, find_pages
 from alkstore.cli.output import Progress
-from alkstore.ops import bulk, job_samples, job_search
-from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import JobFilter
-from alkstore.ops.job_samples import Count, count_jobs, suggest_names
-from alkstore.ops.job_search import find_jobs, find_pages
 from alkstore.web import actions, job_page
 from tests.python.helpers.batches import (
     add_children,

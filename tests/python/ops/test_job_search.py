@@ -9,13 +9,13 @@ import pytest
 
 import alkstore
 from alkstore import InvalidOption, RawJson
-from alkstore.ops import job_order, job_search
-from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import CONDITIONS, JobFilter
-from alkstore.ops.job_samples import count_jobs
-from alkstore.ops.job_search import find_jobs
-from alkstore.ops.json_text import TASK_CHARS
-from alkstore.ops.views import PREVIEW_CHARS
+from alkstore._ops.connections import connect_views
+from alkstore._ops.jobs import job_order, job_search
+from alkstore._ops.jobs.job_filter import CONDITIONS, JobFilter
+from alkstore._ops.jobs.job_samples import count_jobs
+from alkstore._ops.jobs.job_search import find_jobs
+from alkstore._ops.text.json_text import TASK_CHARS
+from alkstore._ops.views import PREVIEW_CHARS
 
 
 @pytest.fixture

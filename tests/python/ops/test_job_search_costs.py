@@ -5,13 +5,13 @@ from functools import partial
 
 import pytest
 
+from alkstore._ops.connections import connect_views
+from alkstore._ops.jobs import job_order, job_samples, job_search
+from alkstore._ops.jobs.completed_jobs import find_completed
+from alkstore._ops.jobs.job_filter import JobFilter
+from alkstore._ops.jobs.job_samples import count_jobs, suggest_names
+from alkstore._ops.jobs.job_search import find_jobs
 from alkstore.cli.commands import list_jobs
-from alkstore.ops import job_order, job_samples, job_search
-from alkstore.ops.completed_jobs import find_completed
-from alkstore.ops.connections import connect_views
-from alkstore.ops.job_filter import JobFilter
-from alkstore.ops.job_samples import count_jobs, suggest_names
-from alkstore.ops.job_search import find_jobs
 from alkstore.web.queue_pages import _read_live_jobs
 from tests.python.helpers.job_mixes import PAGE, add_history, cost, deep_page, fill, filters, pages
 

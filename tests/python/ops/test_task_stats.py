@@ -5,8 +5,9 @@ import json
 import psycopg
 import pytest
 
-from alkstore.ops import cache, task_stats
-from alkstore.ops.task_stats import find_slowdown
+from alkstore._ops import cache
+from alkstore._ops.monitoring import task_stats
+from alkstore._ops.monitoring.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects

@@ -20,7 +20,7 @@ from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
 from alkstore import Fail, Retry, Snooze
-from alkstore.consume import maintenance
+from alkstore._consume import maintenance
 from alkstore.tasks import App, current_job
 from alkstore.worker import dispatcher, time_limits
 from tests.python.helpers.waiting import until

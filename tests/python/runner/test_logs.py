@@ -5,7 +5,7 @@ import time
 
 import pytest
 
-from alkstore.runner.logs import _FORMAT, FORMAT_WITHOUT_LEVEL, StreamHandler
+from alkstore.cli.worker_process.logs import _FORMAT, FORMAT_WITHOUT_LEVEL, StreamHandler
 
 
 def record(**attributes):

@@ -6,8 +6,8 @@ from contextlib import closing
 import psycopg
 import pytest
 
+from alkstore._engines.installers import installer
 from alkstore.cli.main import main
-from alkstore.engines.installers import installer
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 

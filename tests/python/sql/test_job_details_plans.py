@@ -2,7 +2,7 @@
 
 import pytest
 
-from alkstore.ops.connections import connect_views
+from alkstore._ops.connections import connect_views
 from tests.python.helpers.job_mixes import add_history, cost, fill
 
 pytestmark = pytest.mark.slow

@@ -13,9 +13,9 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.engines import installers
-from alkstore.engines.installers import ENGINES
-from alkstore.ops.artifacts import BREAKPOINT, migration_script
+from alkstore._engines import installers
+from alkstore._engines.installers import ENGINES
+from alkstore._ops.installation.artifacts import BREAKPOINT, migration_script
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.commands import failure, run
 

@@ -5,7 +5,7 @@ from decimal import Decimal
 
 import pytest
 
-from alkstore.calls import Call
+from alkstore._calls import Call
 from alkstore.tasks import current_job
 from alkstore.testing import drain
 

@@ -13,7 +13,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.target.postgres import location
+from alkstore._engines.target.postgres import location
 from alkstore.tasks import App, credentials
 from tests.harness.server import Server
 from tests.python.helpers.manual import ROOT, blocks
@@ -24,11 +24,11 @@ from tests.python.helpers.workers import is_gone, warnings
 SHOP = """
 import sys
 from pathlib import Path
-import alkstore.runner.run
+import alkstore.cli.worker_process.run
 from alkstore.tasks import App, current_job
 
-sys.modules["alkstore.runner.run"]._PROBE_INTERVAL_S = 0.05
-sys.modules["alkstore.runner.run"]._LOGINS_REFUSED_S = 0.2
+sys.modules["alkstore.cli.worker_process.run"]._PROBE_INTERVAL_S = 0.05
+sys.modules["alkstore.cli.worker_process.run"]._LOGINS_REFUSED_S = 0.2
 app = App(lambda: Path("url").read_text(), name="shop")
 
 @app.task(name="send")

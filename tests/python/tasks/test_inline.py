@@ -200,7 +200,7 @@ def test_inner_calls_claim_each_job_of_a_bulk_enqueue_once(app, ran, note):
 
 
 def test_an_endless_chain_is_stopped(app, ran, monkeypatch):
-    monkeypatch.setattr("alkstore.taskcore.inline.mode._MAX_GENERATIONS", 30)
+    monkeypatch.setattr("alkstore.tasks.core.inline.mode._MAX_GENERATIONS", 30)
 
     @app.task
     def poll():

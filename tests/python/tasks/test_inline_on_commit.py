@@ -13,8 +13,8 @@ from sqlalchemy.ext.asyncio import AsyncSession, async_sessionmaker, create_asyn
 from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 import alkstore
-from alkstore.taskcore.inline import blocked
 from alkstore.tasks import App
+from alkstore.tasks.core.inline import blocked
 from alkstore.testing import enqueued
 
 INSERT = "INSERT INTO orders (id) VALUES (1)"

@@ -48,6 +48,6 @@ def test_a_rolled_back_or_failed_call_holds_up_no_other(engine_app, caplog):
     with suppress(InvalidOption), engine_app.store.transaction() as tx:
         task.using(tx=tx).enqueue(1)
         task.using(tx=tx, max_attempts=0).enqueue(2)
-    with patch("alkstore.taskcore.inline.jobs._POLL_S", "this call must not wait"):
+    with patch("alkstore.tasks.core.inline.jobs._POLL_S", "this call must not wait"):
         task.enqueue(3)
     assert "did not run inline" in caplog.text

@@ -22,8 +22,8 @@ from sqlalchemy.orm import Session, scoped_session, sessionmaker
 
 import alkstore
 from alkstore import Busy
-from alkstore.engines.postgres import own_locks
-from alkstore.target import is_postgres
+from alkstore._engines.postgres import own_locks
+from alkstore._engines.target import is_postgres
 from alkstore.tasks import App, current_job
 from alkstore.testing import drain
 from tests.harness import pgbouncer

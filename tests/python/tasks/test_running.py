@@ -13,8 +13,8 @@ import pytest
 from pydantic import TypeAdapter, ValidationError
 
 from alkstore import RawJson, Retry
-from alkstore.taskcore.schedules.periodic import stored_schedules
 from alkstore.tasks import App, current_job
+from alkstore.tasks.core.schedules.periodic import stored_schedules
 from alkstore.testing import _Jobs, adrain, drain
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.waiting import until

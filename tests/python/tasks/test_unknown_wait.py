@@ -4,7 +4,7 @@ import asyncio
 
 import pytest
 
-from alkstore.consume import waiting
+from alkstore.tasks.core import waiting
 from alkstore.testing import drain
 
 

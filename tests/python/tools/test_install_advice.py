@@ -26,6 +26,6 @@ def test_no_message_installs_alkstore_from_an_index():
 
 def test_free_threaded_python_is_advised_to_install_plain_psycopg(monkeypatch, empty_pg_url):
     monkeypatch.setattr(sys, "version", "3.14.0 free-threading build")
-    monkeypatch.setitem(sys.modules, "alkstore.engines.postgres.engine", None)
+    monkeypatch.setitem(sys.modules, "alkstore._engines.postgres.engine", None)
     with pytest.raises(alkstore.Unavailable, match="run pip install psycopg "):
         alkstore.open(empty_pg_url)

@@ -9,7 +9,7 @@ from typing import Any
 
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.model import faults
 from tests.model.drivers import Sqlite
 from tests.python.helpers.torture_journals import NOW, Scenario

@@ -184,7 +184,7 @@ def test_the_http_server_does_not_ask_to_share_its_port(windows: Windows) -> Non
     # Wine 8.0 refuses a second listener even with SO_REUSEADDR, but Windows accepts it.
     code = """
 import socket, sys
-from alkstore.runner.http import serving
+from alkstore.cli.http_server import serving
 
 def report(event, arguments):
     if event == "socket.bind":

@@ -8,8 +8,8 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Retry, StopToken, Unavailable, Worker
-from alkstore.calls import chunks
-from alkstore.consume import maintenance
+from alkstore._calls import chunks
+from alkstore._consume import maintenance
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, locked, record, running
 

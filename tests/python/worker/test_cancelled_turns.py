@@ -3,9 +3,9 @@
 import pytest
 
 from alkstore import StopToken
-from alkstore.calls import FETCH_BYTES
-from alkstore.consume import claimed_job
-from alkstore.consume import queue as consume
+from alkstore._calls import FETCH_BYTES
+from alkstore._consume import claimed_job
+from alkstore._consume import queue as consume
 from alkstore.worker import dispatcher
 from tests.python.helpers.process_handlers import notes
 from tests.python.helpers.waiting import until

@@ -6,8 +6,8 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Unavailable
-from alkstore.consume import claimers, failures, polls, tenant_listing
-from alkstore.wakeup import Wakeup
+from alkstore._consume import claimers, failures, polls, tenant_listing
+from alkstore.stop import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running
 

@@ -10,10 +10,10 @@ from typing import Any
 import pytest
 
 from alkstore import StopToken, Store, Unavailable, VersionMismatch
-from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.consume.claimers import Claimers
-from alkstore.engines.interface import Session
-from alkstore.wakeup import Wakeup
+from alkstore._consume.claimed_job import ClaimedJob
+from alkstore._consume.claimers import Claimers
+from alkstore._engines.interface import Session
+from alkstore.stop import Wakeup
 from alkstore.worker.completer import Completer
 from alkstore.worker.heartbeats import Heartbeats
 from alkstore.worker.in_flight import InFlight

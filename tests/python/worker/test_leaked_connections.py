@@ -10,7 +10,7 @@ from functools import partial
 import pytest
 
 import alkstore
-from alkstore.engines.sqlite.leaks import collector
+from alkstore._engines.sqlite.leaks import collector
 from alkstore.worker.executors.processes.child import _CollectingReader
 from tests.python.helpers.leaking_tasks import LOOKUP
 from tests.python.helpers.waiting import until
@@ -62,7 +62,7 @@ def test_an_idle_child_collects_nothing_while_the_file_is_not_locked(sqlite_path
 def test_short_waits_collect_only_if_python_has_generations(
     collections, monkeypatch, has_generations, expected
 ):
-    monkeypatch.setattr("alkstore.engines.sqlite.leaks._HAS_GENERATIONS", has_generations)
+    monkeypatch.setattr("alkstore._engines.sqlite.leaks._HAS_GENERATIONS", has_generations)
     for is_full in (False, False, True, True):
         collector.collect(is_full)
     assert collections == expected

@@ -8,8 +8,8 @@ import psycopg
 import pytest
 
 from alkstore import StopToken, Worker
-from alkstore.consume.claimed_job import send_heartbeats
-from alkstore.consume.claimers import Claimers
+from alkstore._consume.claimed_job import send_heartbeats
+from alkstore._consume.claimers import Claimers
 from alkstore.worker import dispatcher
 from alkstore.worker.in_flight import InFlight
 from tests.harness.front import shards_of

@@ -6,7 +6,8 @@ from contextlib import ExitStack, closing
 
 import pytest
 
-from alkstore import AlkstoreError, loops
+from alkstore import AlkstoreError
+from alkstore._engines import event_loops as loops
 
 pytestmark = pytest.mark.filterwarnings("ignore:.*[pP]olicy:DeprecationWarning")
 

@@ -7,9 +7,9 @@ from contextlib import contextmanager
 
 import pytest
 
-from alkstore.consume.claimers import Claimers
-from alkstore.engines.notifier import Notifier
-from alkstore.wakeup import Wakeup
+from alkstore._consume.claimers import Claimers
+from alkstore._engines.notifier import Notifier
+from alkstore.stop import Wakeup
 from tests.python.helpers.clock import START
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Calls, is_gone, is_waiting_for_jobs, running
@@ -42,7 +42,7 @@ def test_outcomes_are_sent_when_polls_follow_each_other_without_a_pause(store):
 
 
 def test_a_consumer_without_capacity_wakes_another_for_a_polled_job(store, notifier, monkeypatch):
-    monkeypatch.setattr("alkstore.consume.polls._MAX_UNPOLLED", 0)
+    monkeypatch.setattr("alkstore._consume.polls._MAX_UNPOLLED", 0)
     store.queue("q").enqueue(1)
     with subscribed(store) as (claimers, session), notifier.subscribe("q", Wakeup()) as other:
         assert claimers.poller.poll(

@@ -16,10 +16,10 @@ from psycopg.sql import SQL, Identifier
 
 import alkstore
 from alkstore import Fail, JobHandle, Retry, StopToken, Store, Unavailable
-from alkstore.engines.interface import Session
-from alkstore.engines.sqlite import engine as sqlite
-from alkstore.engines.sqlite.connections import switch_to_wal
-from alkstore.engines.sqlite.engine import SqliteSession
+from alkstore._engines.interface import Session
+from alkstore._engines.sqlite import engine as sqlite
+from alkstore._engines.sqlite.connections import switch_to_wal
+from alkstore._engines.sqlite.engine import SqliteSession
 from alkstore.worker.in_flight import InFlight
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (

@@ -10,10 +10,10 @@ from types import SimpleNamespace
 import pytest
 
 from alkstore import Busy, Fail, Retry, Snooze, StopToken, Worker
-from alkstore.calls import FETCH_BYTES, Call, Round
-from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.consume.rotation import DueQueues
-from alkstore.wakeup import Wakeup
+from alkstore._calls import FETCH_BYTES, Call, Round
+from alkstore._consume.claimed_job import ClaimedJob
+from alkstore._consume.rotation import DueQueues
+from alkstore.stop import Wakeup
 from alkstore.worker import completer, dispatcher
 from alkstore.worker import in_flight as in_flight_module
 from alkstore.worker.completer import Completer
@@ -155,7 +155,7 @@ def test_idle_queues_are_polled_together_and_never_claimed(store, monkeypatch):
     names = [f"q{number}" for number in range(60)]
     run_round, due_in_s = store._calls.run_round, store._calls.due_in_s
     claimed, polls = set(), []
-    monkeypatch.setattr("alkstore.consume.polls._MAX_UNPOLLED", 0)
+    monkeypatch.setattr("alkstore._consume.polls._MAX_UNPOLLED", 0)
     monkeypatch.setattr(
         store._calls, "run_round", lambda e, work: claimed.update(work.wanted) or run_round(e, work)
     )

@@ -35,8 +35,8 @@ def app(pg_url, messages, monkeypatch):
 
     monkeypatch.setattr(completer, "_BATCH_WINDOW_S", LONG_S)
     monkeypatch.setattr(completer, "_BUSY_WINDOW_S", LONG_S)
-    monkeypatch.setattr("alkstore.consume.tenant_listing._FIND_TENANTS_S", LONG_S)
-    monkeypatch.setattr("alkstore.consume.failures._LATE_REPLY_S", LONG_S)
+    monkeypatch.setattr("alkstore._consume.tenant_listing._FIND_TENANTS_S", LONG_S)
+    monkeypatch.setattr("alkstore._consume.failures._LATE_REPLY_S", LONG_S)
     monkeypatch.setattr(InFlight, "starts_in", lambda self, seconds: 10**6)
     monkeypatch.setattr(InFlight, "_stale_at", lambda self: inf)
     # Each round then settles all jobs of the one before, whichever thread is faster.

@@ -9,11 +9,11 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.consume import tenant_listing
-from alkstore.consume.tenant_listing import TenantFinder
-from alkstore.engines.notifier import TenantWakeups
-from alkstore.engines.postgres import notifier
-from alkstore.wakeup import Wakeup
+from alkstore._consume import tenant_listing
+from alkstore._consume.tenant_listing import TenantFinder
+from alkstore._engines.notifier import TenantWakeups
+from alkstore._engines.postgres import notifier
+from alkstore.stop import Wakeup
 from tests.python.helpers.consumers import ignore_other_transactions, listening, observer
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, Gate, running, warnings
@@ -70,7 +70,7 @@ def work(store, monkeypatch):
 def test_a_tenants_job_starts_without_a_listing(store, work, monkeypatch, base):
     ignore_other_transactions(monkeypatch)
     # Slow claims would count as a backlog, which mutes notifications and ends with a listing.
-    monkeypatch.setattr("alkstore.engines.notifier._BACKLOG_AFTER_S", LONG_S)
+    monkeypatch.setattr("alkstore._engines.notifier._BACKLOG_AFTER_S", LONG_S)
     jobs = []
     with work(jobs.append, base) as listings:
         for number, tenant in enumerate(["a", "b", "a", "'\\ü\n%", "x/tenant=y"]):
@@ -145,7 +145,7 @@ def enqueue_until_muted(sql):
 def test_listings_replace_notifications_under_contention(store, work, sql, monkeypatch):
     monkeypatch.setattr(notifier, "_IS_NOTIFY_CONTENDED", b"SELECT true")
     monkeypatch.setattr(notifier, "_UNMUTE_AFTER_S", LONG_S)
-    monkeypatch.setattr("alkstore.engines.notifier._BACKLOG_AFTER_S", LONG_S)
+    monkeypatch.setattr("alkstore._engines.notifier._BACKLOG_AFTER_S", LONG_S)
     payloads = []
     with work(lambda job: payloads.append(job.payload)):
         enqueue_until_muted(sql)

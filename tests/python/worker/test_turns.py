@@ -11,13 +11,13 @@ import pytest
 
 import alkstore
 from alkstore import Worker
-from alkstore.calls import Round, RoundResult
-from alkstore.calls.reserved import NOTICE_TENANT
-from alkstore.calls.rows import LIMITED, PAYLOAD, QUEUE
-from alkstore.consume import polls, tenant_listing
-from alkstore.consume.claimers import Claimers
-from alkstore.consume.notices import takes_notices
-from alkstore.wakeup import Wakeup
+from alkstore._calls import Round, RoundResult
+from alkstore._calls.reserved import NOTICE_TENANT
+from alkstore._calls.rows import LIMITED, PAYLOAD, QUEUE
+from alkstore._consume import polls, tenant_listing
+from alkstore._consume.claimers import Claimers
+from alkstore._consume.notices import takes_notices
+from alkstore.stop import Wakeup
 from alkstore.worker.shares import divide
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, running

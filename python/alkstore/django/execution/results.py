@@ -6,11 +6,11 @@ import re
 from types import SimpleNamespace
 from typing import Any
 
-from ...calls.arguments import short_repr, split_tenant
-from ...calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
+from ..._calls.arguments import short_repr, split_tenant
+from ..._calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
 from ...errors import is_missing_privilege
-from ...handler_exceptions import Fail
-from ...taskcore.execution.attempts import name_in
+from ...handlers import Fail
+from ...tasks.core.execution.attempts import name_in
 from .. import store
 from ..connections import overwrite
 from ..declarations import declared_history, declared_task

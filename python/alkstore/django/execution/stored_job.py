@@ -5,7 +5,7 @@ from __future__ import annotations
 from datetime import datetime
 from typing import Any, NamedTuple
 
-from ...calls.status import Status
+from ..._calls.status import Status
 from ...job import JobRecord
 from ...results import Attempt
 from .. import store

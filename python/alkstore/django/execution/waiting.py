@@ -8,9 +8,9 @@ from asgiref.sync import sync_to_async
 from django.db import connections
 from django.db.transaction import TransactionManagementError
 
-from ...calls.arguments import Duration, integer
-from ...calls.status import Status
-from ...consume import waiting
+from ..._calls.arguments import Duration, integer
+from ..._calls.status import Status
+from ...tasks.core import waiting
 from .. import store
 from ..database import alias
 from .stored_job import read_status

@@ -17,11 +17,11 @@ from django.db import OperationalError, connections, transaction
 from django.test import TransactionTestCase
 
 import alkstore
+from alkstore._engines.retries import LogThrottle
+from alkstore._ops.connections import connect_views
 from alkstore.django import connections as connections_module
 from alkstore.django.database import fresh_connections, target
-from alkstore.engines.retries import LogThrottle
-from alkstore.observer import current_handler
-from alkstore.ops.connections import connect_views
+from alkstore.handlers import current_handler
 from alkstore.testing import enqueued
 from alkstore.worker.orm import check_django_connections
 

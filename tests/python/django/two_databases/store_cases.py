@@ -16,9 +16,9 @@ from django.test import TestCase, TransactionTestCase
 from alkstore import AlkstoreError, TransactionAborted, Unavailable
 from alkstore.django import store
 from alkstore.django.database import alias, fresh_connections, target
-from alkstore.taskcore.schedules.calendars import Daily
-from alkstore.taskcore.schedules.periodic import register, stored_schedules
-from alkstore.taskcore.schedules.schedule_rows import PeriodicTask
+from alkstore.tasks.core.schedules.calendars import Daily
+from alkstore.tasks.core.schedules.periodic import register, stored_schedules
+from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask
 from alkstore.testing import enqueued
 
 from .models import Note

@@ -8,7 +8,7 @@ import warnings
 import pytest
 
 import alkstore
-from alkstore.engines.postgres import connections
+from alkstore._engines.postgres import connections
 
 
 def effective(url, *names):

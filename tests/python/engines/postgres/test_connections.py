@@ -15,8 +15,8 @@ import pytest
 
 import alkstore
 from alkstore import Busy, Store, StoreClosed, Unavailable
-from alkstore.engines.postgres import pool
-from alkstore.engines.postgres.connections import has_pending_input
+from alkstore._engines.postgres import pool
+from alkstore._engines.postgres.connections import has_pending_input
 from tests.harness.proxy import Proxy
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
@@ -115,7 +115,7 @@ def test_lost_connections_are_replaced_without_failing_a_call(
 
 
 def test_an_enqueue_takes_one_round_trip_unless_the_connection_was_idle(pg_url, proxy, monkeypatch):
-    monkeypatch.setattr("alkstore.engines.postgres.engine._SKIP_PING_S", 600)
+    monkeypatch.setattr("alkstore._engines.postgres.engine._SKIP_PING_S", 600)
     pings, ping = [], pool.pg.ping
     monkeypatch.setattr(pool.pg, "ping", lambda *arguments: pings.append(ping(*arguments)))
     with alkstore.open(through(proxy, pg_url)) as store:

@@ -12,7 +12,7 @@ import pytest
 
 import alkstore
 from alkstore import Unavailable
-from alkstore.engines.postgres.connections import has_pending_input
+from alkstore._engines.postgres.connections import has_pending_input
 from alkstore.tasks import App
 from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until

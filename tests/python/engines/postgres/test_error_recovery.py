@@ -12,7 +12,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, StopToken, Store
-from alkstore.engines.postgres import connections
+from alkstore._engines.postgres import connections
 from tests.python.helpers.consumers import assert_no_flood
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running, until_heartbeat

@@ -13,9 +13,9 @@ import pytest
 
 import alkstore
 from alkstore import Store
-from alkstore.engines.postgres import connections
-from alkstore.engines.postgres import notifier as _postgres_notifier
-from alkstore.wakeup import Wakeup
+from alkstore._engines.postgres import connections
+from alkstore._engines.postgres import notifier as _postgres_notifier
+from alkstore.stop import Wakeup
 from tests.harness.server import Server
 from tests.python.helpers.consumers import Consumer, ConsumerSpy, observer, until_idle
 from tests.python.helpers.waiting import until

@@ -58,7 +58,7 @@ def test_shutdown_finishes_during_a_network_partition(
 def test_an_unlimited_drain_waits_until_the_ack_is_answered(
     through: Store, proxy: Proxy, gate: Gate, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("alkstore.engines.postgres.connections._RESPONSE_TIMEOUT_S", 3.0)
+    monkeypatch.setattr("alkstore._engines.postgres.connections._RESPONSE_TIMEOUT_S", 3.0)
     queue = through.queue("q")
     job_id = queue.enqueue(1)
     worker = Running(through, {"q": gate}, drain_s=None, heartbeat=False)

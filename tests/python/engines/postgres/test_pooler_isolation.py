@@ -14,8 +14,8 @@ from psycopg import pq
 
 import alkstore
 from alkstore import AlkstoreError, JobHandle
-from alkstore.calls import Call
-from alkstore.engines.postgres import connections
+from alkstore._calls import Call
+from alkstore._engines.postgres import connections
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server

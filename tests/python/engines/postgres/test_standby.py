@@ -12,8 +12,8 @@ import pytest
 
 import alkstore
 from alkstore import Event, Store, Unavailable, web
-from alkstore.consume import stream as stream_consumer
-from alkstore.engines import retries
+from alkstore._consume import stream as stream_consumer
+from alkstore._engines import retries
 from tests.harness.server import Server
 from tests.harness.standby import Copy, Pair, original, paired
 from tests.python.helpers.clock import Clock, after

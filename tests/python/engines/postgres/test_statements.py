@@ -17,10 +17,10 @@ import pytest
 
 import alkstore
 from alkstore import Store
-from alkstore.calls import Call
-from alkstore.engines.adapters import postgres_rows
-from alkstore.engines.postgres import connections
-from alkstore.engines.postgres.errors import server_message
+from alkstore._calls import Call
+from alkstore._engines.adapters import postgres_rows
+from alkstore._engines.postgres import connections
+from alkstore._engines.postgres.errors import server_message
 from tests.python.helpers.waiting import until
 
 

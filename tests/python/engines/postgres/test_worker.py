@@ -16,8 +16,8 @@ from psycopg.sql import SQL, Identifier
 
 import alkstore
 from alkstore import JobHandle, Store, Unavailable
-from alkstore.calls import postgres as calls
-from alkstore.consume import maintenance
+from alkstore._calls import postgres as calls
+from alkstore._consume import maintenance
 from tests.harness.server import Server
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until

@@ -15,7 +15,7 @@ import pytest
 
 import alkstore
 from alkstore import Queue, Store
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.shared_sqlite import ENQUEUE, Abandon, connect, queued, rows, run
 
 # An application whose names resemble alkstore's, and which enqueues from its own trigger.

@@ -3,10 +3,10 @@
 import pytest
 
 import alkstore
-from alkstore.calls.sqlite import waiting_tenants
-from alkstore.consume import tenant_listing
-from alkstore.engines.notifier import TenantWakeups
-from alkstore.wakeup import Wakeup
+from alkstore._calls.sqlite import waiting_tenants
+from alkstore._consume import tenant_listing
+from alkstore._engines.notifier import TenantWakeups
+from alkstore.stop import Wakeup
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_waiting_for_jobs, running
 

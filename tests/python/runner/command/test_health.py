@@ -20,8 +20,8 @@ import alkstore.worker.executors.coroutines
 for name, module in list(sys.modules.items()):
     if name.startswith("alkstore.worker") and hasattr(module, "STUCK_S"):
         module.STUCK_S = 2.5
-sys.modules["alkstore.runner.run"]._PROBE_INTERVAL_S = 0.05
-sys.modules["alkstore.consume.maintenance"]._CHECK_IN_INTERVAL_S = 0.1
+sys.modules["alkstore.cli.worker_process.run"]._PROBE_INTERVAL_S = 0.05
+sys.modules["alkstore._consume.maintenance"]._CHECK_IN_INTERVAL_S = 0.1
 
 @app.task(name="block_loop")
 async def block_loop(file: str):
@@ -59,7 +59,7 @@ ASYNC_HANG = HANGING.format(prefix="async ", wait="await sys.modules['asyncio'].
 
 # File permissions do not stop root, so this denies writes on the worker's connections.
 READ_ONLY_SQLITE = """
-from alkstore.engines.sqlite.engine import SqliteSession
+from alkstore._engines.sqlite.engine import SqliteSession
 def enter(session, enter=SqliteSession.__enter__):
     connection = enter(session)
     connection.execute(f"PRAGMA query_only = {os.path.exists('read-only')}")

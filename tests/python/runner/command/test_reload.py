@@ -63,7 +63,7 @@ def test_the_worker_ends_when_the_supervisor_is_killed(project):
 def test_an_orphaned_worker_ends_although_it_ignores_signals(project):
     project.write(
         "import os, signal, time\n"
-        "from alkstore.runner import reload\n"
+        "from alkstore.cli.worker_process import reload\n"
         "reload._EXIT_TIMEOUT_S = 0.1\n"
         "signal.signal(signal.SIGTERM, signal.SIG_IGN)\n"
         "print(f'blocked in {os.getpid()}', flush=True)\n"

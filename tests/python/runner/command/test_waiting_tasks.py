@@ -4,14 +4,14 @@ from types import SimpleNamespace
 
 import pytest
 
-from alkstore.consume.claimed_job import ClaimedJob
-from alkstore.observer import AwaitedJob
+from alkstore._consume.claimed_job import ClaimedJob
+from alkstore.handlers import AwaitedJob
 from alkstore.worker import blockers
 from tests.python.helpers.workers import warnings
 
 ALL_WAITING = "all handlers are waiting for other jobs"
 WAITING = """
-import alkstore.consume.waiting, alkstore.worker.blockers
+import alkstore.tasks.core.waiting, alkstore.worker.blockers
 alkstore.worker.blockers._WARN_AFTER_S = 0
 app.history(keep_s=600)
 

@@ -8,7 +8,7 @@ from contextlib import contextmanager
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.harness.releases import ROOT, read_file
 from tests.lint.citus import MOVED
 from tests.python.helpers.citus_cluster import CITUS_URL, execute, open_cluster

@@ -17,7 +17,7 @@ from contextlib import suppress
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.harness.server import Server
 from tests.python.helpers.waiting import until
 

@@ -9,7 +9,7 @@ import psycopg
 import pytest
 from psycopg.sql import SQL, Identifier
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.doctor import DoctorDatabase
 

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 from psycopg.sql import SQL, Identifier
 
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore._engines.installers import SCHEMA_VERSION, installer
 from tests.harness.server import PYPI_RELEASES, Server
 from tests.python.helpers.catalog import snapshot
 from tests.python.helpers.every_call import Calls, make_every_call

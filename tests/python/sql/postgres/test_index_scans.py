@@ -12,7 +12,7 @@ from statistics import mean
 import psycopg
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.postgres_costs import (
     CLAIM,
     CLAIMED,

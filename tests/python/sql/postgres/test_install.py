@@ -16,7 +16,7 @@ from psycopg.errors import FeatureNotSupported, InsufficientPrivilege
 from psycopg.errors import ObjectNotInPrerequisiteState as NotInPrerequisiteState
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION, installer, migration_statements
+from alkstore._engines.installers import SCHEMA_VERSION, installer, migration_statements
 from tests.python.conftest import Databases
 from tests.python.helpers.catalog import snapshot, without_schema
 from tests.python.helpers.postgres_install import (

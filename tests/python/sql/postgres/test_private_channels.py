@@ -9,7 +9,7 @@ import pytest
 from psycopg.sql import SQL, Identifier
 
 import alkstore
-from alkstore.engines.postgres import notifier
+from alkstore._engines.postgres import notifier
 from tests.python.helpers.postgres_install import by_one_file
 from tests.python.helpers.postgres_upgrade import install_release
 from tests.python.helpers.roles import Roles

@@ -7,8 +7,8 @@ import subprocess
 import psycopg
 import pytest
 
+from alkstore._engines.installers import installer
 from alkstore.cli.main import main
-from alkstore.engines.installers import installer
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.helpers.every_call import make_every_call

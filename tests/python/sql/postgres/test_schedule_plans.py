@@ -6,7 +6,7 @@ from statistics import median
 
 import pytest
 
-from alkstore.calls import postgres
+from alkstore._calls import postgres
 from tests.python.helpers.postgres_costs import READY, Session
 
 pytestmark = pytest.mark.slow

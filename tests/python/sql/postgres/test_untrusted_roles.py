@@ -12,7 +12,7 @@ from psycopg import sql
 from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore._engines.installers import SCHEMA_VERSION, installer
 from tests.harness.server import URL_VARIABLE
 from tests.python.helpers.postgres_install import ALREADY, by_one_file, by_psql, ways
 from tests.python.helpers.roles import Roles

@@ -12,7 +12,7 @@ import psycopg
 import pytest
 
 import alkstore
-from alkstore.engines.installers import SCHEMA_VERSION, installer
+from alkstore._engines.installers import SCHEMA_VERSION, installer
 from tests.harness import releases
 from tests.harness.features import OWN, use_every_feature
 from tests.harness.server import URL_VARIABLE

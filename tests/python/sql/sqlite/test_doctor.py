@@ -16,7 +16,7 @@ from typing import Any
 
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.python.helpers.doctor import behind
 
 pytestmark = pytest.mark.slow

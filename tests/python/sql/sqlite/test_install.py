@@ -16,7 +16,7 @@ import apsw
 import pytest
 
 import alkstore
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 
 pytestmark = pytest.mark.slow
 

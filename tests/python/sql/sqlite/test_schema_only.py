@@ -8,7 +8,7 @@ from contextlib import closing
 
 import pytest
 
-from alkstore.engines.installers import installer
+from alkstore._engines.installers import installer
 from tests.harness import releases, sqlite_tap
 from tests.harness.features import use_every_feature
 

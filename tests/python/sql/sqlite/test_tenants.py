@@ -10,8 +10,8 @@ from typing import Any
 import pytest
 
 import alkstore
-from alkstore.calls import sqlite as sqlite_calls
-from alkstore.engines.installers import OLDEST_SCHEMA
+from alkstore._calls import sqlite as sqlite_calls
+from alkstore._engines.installers import OLDEST_SCHEMA
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.helpers.sqlite_plans import DELAYED, READY, Database

@@ -7,10 +7,10 @@ import pytest
 
 import alkstore
 from alkstore import AlkstoreError, Unavailable
-from alkstore.engines.postgres import errors
-from alkstore.taskcore.deploy.grants import naming_grants
-from alkstore.taskcore.deploy.settings import QueueSettings
+from alkstore._engines.postgres import errors
 from alkstore.tasks import App
+from alkstore.tasks.core.deploy.grants import naming_grants
+from alkstore.tasks.core.deploy.settings import QueueSettings
 
 
 def statement(refused):

@@ -10,10 +10,10 @@ import pytest
 
 import alkstore
 from alkstore import Busy, StopToken, Unavailable
-from alkstore.engines.retries import Backoff
-from alkstore.taskcore.deploy import startup
-from alkstore.taskcore.schedules.periodic import stored_schedules
+from alkstore._engines.retries import Backoff
 from alkstore.tasks import App, Daily
+from alkstore.tasks.core.deploy import startup
+from alkstore.tasks.core.schedules.periodic import stored_schedules
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.waiting import until
 

@@ -8,10 +8,10 @@ from itertools import count
 import pytest
 
 from alkstore import InvalidName, InvalidOption, InvalidPayload, Unavailable
-from alkstore.taskcore.deploy import schedule_repair
-from alkstore.taskcore.schedules import schedule_rows
-from alkstore.taskcore.schedules.planning import schedule_arguments
 from alkstore.tasks import App, Cron, Daily
+from alkstore.tasks.core.deploy import schedule_repair
+from alkstore.tasks.core.schedules import schedule_rows
+from alkstore.tasks.core.schedules.planning import schedule_arguments
 from alkstore.testing import enqueued
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute

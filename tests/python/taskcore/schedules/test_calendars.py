@@ -7,7 +7,7 @@ from zoneinfo import ZoneInfo
 import pytest
 
 from alkstore import InvalidOption, InvalidSpec
-from alkstore.taskcore.schedules.calendars import (
+from alkstore.tasks.core.schedules.calendars import (
     Cron,
     Daily,
     latest_run,

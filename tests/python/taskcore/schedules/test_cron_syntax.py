@@ -5,8 +5,8 @@ import warnings
 import pytest
 
 from alkstore import InvalidSpec
-from alkstore.taskcore.schedules import cron_syntax
-from alkstore.taskcore.schedules.calendars import Cron, validate_schedule
+from alkstore.tasks.core.schedules import cron_syntax
+from alkstore.tasks.core.schedules.calendars import Cron, validate_schedule
 
 
 @pytest.mark.parametrize(

@@ -7,7 +7,7 @@ from collections import deque
 from collections.abc import Callable
 from dataclasses import dataclass
 
-from ....consume.claimed_job import ClaimedJob
+from ...._consume.claimed_job import ClaimedJob
 from ...handlers import Route
 from ...outcomes import Outcome
 

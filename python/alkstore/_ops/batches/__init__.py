@@ -1,0 +1,1 @@
+"""Describes batches, and runs a parent whose child has failed."""

@@ -1,0 +1,1 @@
+"""The doctor's findings, statistics and metrics."""

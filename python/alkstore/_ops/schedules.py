@@ -1,0 +1,158 @@
+"""Describes schedules and runs their past times, for the command line and the dashboard."""
+
+from __future__ import annotations
+
+from datetime import UTC, datetime, timedelta, tzinfo
+from typing import NamedTuple
+from zoneinfo import ZoneInfo
+
+from .._calls.rows import to_datetime
+from ..errors import AlkstoreError, InvalidOption
+from ..results import Fired
+from ..store import Store
+from ..tasks.core.schedules.calendars import (
+    Calendar,
+    Cron,
+    Daily,
+    interval_s,
+    latest_run,
+    runs_after,
+)
+from ..tasks.core.schedules.schedule_rows import Declaration
+from .jobs.job_filter import contains
+from .views import NEXT_RUNS, Row, Views
+
+_END_OF_TIME = 253402214400  # 9999-12-31, after which a local time may not be representable
+_LOOK_BACK = timedelta(days=366)  # for the earlier run time that an error suggests
+
+# The states by which schedules can be filtered, as conditions on schedule_status.
+STATES = {"paused": "paused", "skipped": "skipped_runs > 0"}
+
+
+class ScheduleFilter(NamedTuple):
+    name: str = ""  # a part of the name, in any letter case
+    state: str | None = None
+    after: str | None = None  # the last name of the previous page
+
+    def sql(self, views: Views) -> str:
+        conditions = []
+        if self.name:
+            conditions.append(contains(views, "name", self.name, ignore_case=True))
+        if self.state:
+            names = f"SELECT name FROM alkstore.schedule_status WHERE {STATES[self.state]}"
+            conditions.append(f"name IN ({names})")
+        if self.after:
+            conditions.append(f"name > {views.literal(self.after)}")
+        return " AND ".join(conditions) or "TRUE"
+
+
+def describe_schedules(
+    views: Views, selected: ScheduleFilter, limit: int | None = None
+) -> tuple[int, list[Row]]:
+    """Add `task`, `expression`, `zone` and `next_runs` to the rows of `Views.schedules`.
+
+    `task` and `zone` are None unless the schedule belongs to a periodic task that has them.
+    `next_runs` are datetimes in that zone, or in UTC.
+    """
+    now, rows = views.schedules(selected.sql(views), limit)
+    for row in rows:
+        task, calendar = _declared(row)
+        if (times := row.pop("planned")) is None:
+            step_s = interval_s(row["spec"])
+            times = [row["next_run_at"] + n * step_s for n in range(NEXT_RUNS if step_s else 1)]
+        zone = _zone(calendar.zone if calendar else None)
+        row |= {
+            "task": task and task.task,
+            "expression": str(calendar).rpartition(" ")[0] if calendar else row["spec"],
+            "zone": calendar and calendar.zone,
+            "next_runs": [to_datetime(at).astimezone(zone) for at in times if at < _END_OF_TIME],
+        }
+    return now, rows
+
+
+def local_time(at: int, zone: str | ZoneInfo | None) -> str:
+    """Format a run time in its schedule's zone, so that an operator can enter it again."""
+    moment = to_datetime(at).astimezone(_zone(zone if at < _END_OF_TIME else None))
+    text = moment.isoformat(timespec="seconds" if moment.second else "minutes")
+    return text.replace("+00:00", "Z")
+
+
+def schedules_named(views: Views, name: str) -> list[str]:
+    """Return the schedule with this name, or else those that a task of this name declares."""
+    suffix = views.literal(f":{name}")
+    sql = f"""
+        SELECT name, queue, CAST(payload AS text) FROM alkstore.schedules
+        WHERE substr(':' || name, length(name) - {len(name) - 1}) = {suffix} ORDER BY name"""
+    tasks = {found: Declaration.parse(queue, text) for found, queue, text in views.rows(sql, ())}
+    if name in tasks:
+        return [name]
+    return [
+        found for found, task in tasks.items() if task and found == task.name and task.task == name
+    ]
+
+
+def run_past_time(store: Store, views: Views, name: str, moment: datetime) -> Fired | None:
+    """Enqueue the job of a past run time. Returns None if there is no such schedule.
+
+    Raises:
+        InvalidOption: The time is in the future, is not a run time, or has yet to be fired. The
+            run may also have had its own payload, which is not kept.
+    """
+    now, rows = views.schedules(f"name = {views.literal(name)}")
+    if not rows:
+        return None
+    task, calendar = _declared(rows[0])
+    if task and task.schedule is None:
+        raise AlkstoreError(
+            f"cannot compute the run times of schedule {name!r}, because cronsim or its time zone "
+            "is missing: run pip install cronsim tzdata"
+        )
+    if problem := _check_time(rows[0], calendar, moment, now):
+        raise InvalidOption(f"invalid_option: {moment.isoformat()} {problem}")
+    return store.trigger_run(name, moment)
+
+
+def _check_time(row: Row, calendar: Calendar | None, moment: datetime, now: int) -> str | None:
+    """Return why the time cannot be run, or None if it can."""
+    at = moment.timestamp()
+    if at > now:
+        return "is in the future; give a past run time of the schedule"
+    if at < 0:
+        return "is before 1970; check the year"
+    if at in (row["last_skipped_at"], row["last_run_at"]):  # even if the spec has changed since
+        return None
+    if (nearest := _nearest_runs(row, calendar, int(at))) and at not in nearest:
+        times = " and ".join(
+            local_time(run, calendar.zone if calendar else None) for run in nearest
+        )
+        return f"is not a run time of schedule {row['name']!r}; it runs at {times}"
+    is_waiting = at >= row["next_run_at"]
+    if row["planned"] == []:  # the calendar has run out, and a scheduler will plan what it missed
+        is_waiting = at > max(row["last_run_at"] or row["created_at"], row["last_skipped_at"] or 0)
+    if nearest and is_waiting and not row["paused"]:
+        return "is still waiting for a scheduler, and could run twice; start a scheduler first"
+    return None
+
+
+def _nearest_runs(row: Row, calendar: Calendar | None, at: int) -> list[int]:
+    """Return the last run time up to `at` and the next, or nothing for a list of run times."""
+    if calendar:
+        moment = to_datetime(at)
+        earlier = latest_run(calendar, moment - _LOOK_BACK, moment)
+        later = next(runs_after(calendar, moment), None)
+        return [int(run.timestamp()) for run in (earlier, later) if run]
+    if row["planned"] is None and (step_s := interval_s(row["spec"])):
+        last = at - (at - row["next_run_at"]) % step_s
+        return [last, last + step_s]
+    return []
+
+
+def _declared(row: Row) -> tuple[Declaration | None, Calendar | None]:
+    task = Declaration.parse(row["queue"], row["payload"])
+    if task is None or task.name != row["name"]:
+        return None, None
+    return task, task.schedule if isinstance(task.schedule, Cron | Daily) else None
+
+
+def _zone(name: str | ZoneInfo | None) -> tzinfo:
+    return ZoneInfo(str(name)) if name else UTC

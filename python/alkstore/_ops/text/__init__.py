@@ -1,0 +1,1 @@
+"""Parses what operators type, and formats what they read."""

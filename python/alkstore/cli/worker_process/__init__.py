@@ -1,0 +1,1 @@
+"""A worker's process: options, logs, signals and reloading."""

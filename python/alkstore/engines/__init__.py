@@ -1,4 +1,0 @@
-"""The database layer: executes the calls that `alkstore.calls` describes, and installs the schema.
-
-`interface` defines `Engine` and `Session`, and `postgres` and `sqlite` implement them.
-"""

@@ -1,0 +1,1 @@
+"""The worker of an App or a Django project, and crash recovery."""
