@@ -28,14 +28,14 @@ from alkstore import (
     Worker,
 )
 from alkstore._calls.arguments import outbox_queue_name
-from tests.python.helpers.clock import Clock, after
-from tests.python.helpers.names import (
+from tests.python.binding.names import (
     BAD_NAMES,
     GOOD_NAMES,
     NOT_TEXT,
     RESERVED_NAMES,
     refusal,
 )
+from tests.python.helpers.clock import Clock, after
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
 

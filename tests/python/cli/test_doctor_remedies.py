@@ -8,11 +8,11 @@ import pytest
 
 from alkstore import Store
 from alkstore.cli.main import parser
+from tests.python.cli.remedies import shell_command, typed
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock
 from tests.python.helpers.commands import Command, objects
 from tests.python.helpers.doctor import behind
-from tests.python.helpers.remedies import shell_command, typed
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import count, execute
 

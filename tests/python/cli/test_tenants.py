@@ -8,10 +8,10 @@ import pytest
 
 from alkstore._ops.connections import connect_views
 from alkstore.cli.main import parser
+from tests.python.cli.remedies import shell_command, typed
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
 from tests.python.helpers.metrics import samples
-from tests.python.helpers.remedies import shell_command, typed
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 

@@ -14,7 +14,7 @@ import pytest
 from alkstore._engines.installers import installer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
-from tests.python.helpers.example_workers import EXAMPLES, ExampleWorker
+from tests.python.clients.example_workers import EXAMPLES, ExampleWorker
 from tests.python.helpers.languages import output
 from tests.python.helpers.nodejs import NODE_24, add_package, section, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite

@@ -5,7 +5,7 @@ from zoneinfo import ZoneInfo
 
 import pytest
 
-from tests.python.helpers.example_workers import NODE_MODULES
+from tests.python.clients.example_workers import NODE_MODULES
 from tests.python.helpers.languages import output
 from tests.python.helpers.nodejs import NODE_24, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite

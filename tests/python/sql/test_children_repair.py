@@ -10,7 +10,7 @@ from pathlib import Path
 import pytest
 
 import alkstore
-from tests.python.helpers.lost_tables import lose
+from tests.python.sql.lost_tables import lose
 
 pytestmark = pytest.mark.slow
 

@@ -7,7 +7,7 @@ import pytest
 from alkstore import Child
 from alkstore.tasks import App
 from alkstore.testing import drain
-from tests.python.helpers.task_batches import declare
+from tests.python.tasks.task_batches import declare
 
 
 @pytest.fixture

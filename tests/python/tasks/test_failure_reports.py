@@ -5,7 +5,7 @@ import sys
 import pytest
 
 from alkstore import InvalidOption, Retry
-from tests.python.helpers.tracing import tracing
+from tests.python.tasks.tracing import tracing
 
 __all__ = ["tracing"]  # a fixture
 

@@ -10,7 +10,7 @@ from alkstore import InvalidOption, Retry, Snooze
 from alkstore.tasks import current_job
 from alkstore.tasks.tracing import OpenTelemetry
 from alkstore.testing import drain, enqueued
-from tests.python.helpers.tracing import tracing as tracing
+from tests.python.tasks.tracing import tracing as tracing
 
 
 def test_middleware_surrounds_enqueueing_and_running(app):

@@ -10,7 +10,7 @@ import pytest
 from pydantic import AfterValidator, BaseModel, Field, PlainSerializer
 
 from alkstore import InvalidPayload, RawJson
-from tests.python.helpers.tracing import tracing
+from tests.python.tasks.tracing import tracing
 
 __all__ = ["tracing"]  # a fixture
 

@@ -8,7 +8,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.torture_journals import NOW, Scenario
+from tests.python.tools.torture_journals import NOW, Scenario
 from tests.torture.journal import Aborted, read
 
 pytestmark = pytest.mark.slow

@@ -12,7 +12,7 @@ import pytest
 from alkstore._engines.installers import installer
 from tests.model import faults
 from tests.model.drivers import Sqlite
-from tests.python.helpers.torture_journals import NOW, Scenario
+from tests.python.tools.torture_journals import NOW, Scenario
 from tests.torture import audit_batches
 from tests.torture.batch_workload import Batcher, remove_batches
 from tests.torture.history import History

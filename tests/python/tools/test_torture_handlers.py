@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.python.helpers.torture_journals import Scenario
+from tests.python.tools.torture_journals import Scenario
 from tests.torture.audit_handlers import KILLED
 from tests.torture.database import OUTBOX_QUEUE, PROCESS_QUEUE
 

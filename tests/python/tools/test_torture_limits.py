@@ -11,7 +11,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.torture_journals import NOW, Scenario
+from tests.python.tools.torture_journals import NOW, Scenario
 
 pytestmark = pytest.mark.slow
 

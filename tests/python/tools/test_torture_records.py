@@ -9,7 +9,7 @@ from typing import Any
 import pytest
 
 from tests.model.history import Record
-from tests.python.helpers.torture_journals import NOW, Scenario
+from tests.python.tools.torture_journals import NOW, Scenario
 from tests.torture.journal import Aborted
 from tests.torture.sql_workload import payload
 

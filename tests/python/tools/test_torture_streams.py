@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from tests.python.helpers.torture_journals import Scenario
+from tests.python.tools.torture_journals import Scenario
 from tests.torture.journal import Aborted
 from tests.torture.stream_workload import CONSUMERS
 

@@ -15,7 +15,6 @@ import pytest
 
 import alkstore
 from alkstore import AsyncJobHandle, AsyncStore, Fail, JobHandle, Retry, StopToken, Store, Worker
-from tests.python.helpers.endings import ENDINGS
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
     Gate,
@@ -29,6 +28,7 @@ from tests.python.helpers.workers import (
     until_heartbeat,
     warnings,
 )
+from tests.python.worker.endings import ENDINGS
 
 pytestmark = [
     pytest.mark.sampled,

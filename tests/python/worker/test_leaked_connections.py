@@ -12,9 +12,9 @@ import pytest
 import alkstore
 from alkstore._engines.sqlite.leaks import collector
 from alkstore.worker.executors.processes.child import _CollectingReader
-from tests.python.helpers.leaking_tasks import LOOKUP
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
+from tests.python.worker.leaking_tasks import LOOKUP
 
 
 @pytest.mark.filterwarnings("ignore:unclosed database:ResourceWarning")

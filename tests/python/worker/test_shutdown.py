@@ -12,7 +12,6 @@ import pytest
 import alkstore
 from alkstore import JobHandle, StopToken, Store, StoreClosed, Worker
 from alkstore.worker import dispatcher
-from tests.python.helpers.heartbeat_handlers import async_heartbeat_on_request, heartbeat_on_request
 from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import (
@@ -27,6 +26,7 @@ from tests.python.helpers.workers import (
     until_heartbeat,
     warnings,
 )
+from tests.python.worker.heartbeat_handlers import async_heartbeat_on_request, heartbeat_on_request
 
 
 def test_graceful_shutdown_finishes_running_jobs_and_releases_the_rest(

@@ -14,12 +14,12 @@ import pytest
 
 import alkstore
 from alkstore import Fail, InvalidName, InvalidOption, JobHandle, Retry, Store, Worker
-from tests.python.helpers.endings import (
-    ENDINGS,
-)
 from tests.python.helpers.tiers import on_sqlite
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import Calls, Gate, is_gone, record, running, settled, warnings
+from tests.python.worker.endings import (
+    ENDINGS,
+)
 
 # -- handler outcomes ------------------------------------------------------------------------------
 

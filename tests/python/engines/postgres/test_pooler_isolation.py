@@ -19,7 +19,7 @@ from alkstore._engines.postgres import connections
 from tests.harness import pgbouncer
 from tests.harness.pgbouncer import PgBouncer
 from tests.harness.server import Server
-from tests.python.helpers.backends import execute
+from tests.python.engines.backends import execute
 from tests.python.helpers.consumers import StreamConsumerThread
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import is_gone, running

@@ -11,8 +11,8 @@ import pytest
 from alkstore._engines.installers import installer
 from tests.harness.releases import ROOT, read_file
 from tests.lint.citus import MOVED
-from tests.python.helpers.citus_cluster import CITUS_URL, execute, open_cluster
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES
+from tests.python.sql.citus_cluster import CITUS_URL, execute, open_cluster
 
 pytestmark = pytest.mark.slow
 

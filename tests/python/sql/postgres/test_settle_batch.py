@@ -6,7 +6,7 @@ import psycopg
 import pytest
 
 from tests.python.helpers.postgres_costs import Session
-from tests.python.helpers.settling import compare_with_single_outcomes
+from tests.python.sql.settling import compare_with_single_outcomes
 
 pytestmark = pytest.mark.slow
 

@@ -15,9 +15,9 @@ import pytest
 
 import alkstore
 from tests.harness.server import Server
-from tests.python.helpers.publishers import STREAMS, Traffic
 from tests.python.helpers.roles import Roles
 from tests.python.helpers.waiting import until
+from tests.python.sql.publishers import STREAMS, Traffic
 
 pytestmark = pytest.mark.slow
 

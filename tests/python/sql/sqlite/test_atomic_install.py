@@ -15,7 +15,7 @@ from tests.harness import releases
 from tests.harness.features import OWN, use_every_feature
 from tests.lint.sqlite import schema
 from tests.python.helpers.shared_sqlite import connect, rows
-from tests.python.helpers.sqlite_upgrade import everything, statements
+from tests.python.sql.sqlite_upgrade import everything, statements
 
 pytestmark = pytest.mark.slow
 

@@ -9,7 +9,7 @@ import apsw
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
+from tests.python.sql.sqlite_plans import DELAYED, READY, Database
 
 pytestmark = pytest.mark.slow
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.helpers.sqlite_plans import (
+from tests.python.sql.sqlite_plans import (
     CLAIM,
     READY,
     SWEEP,

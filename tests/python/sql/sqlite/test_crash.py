@@ -26,7 +26,7 @@ import pytest
 
 import alkstore
 from alkstore import JobHandle, Queue
-from tests.python.helpers.sqlite_crash import (
+from tests.python.sql.sqlite_crash import (
     Told,
     audit,
     begun,

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from tests.python.helpers.sqlite_plans import CLAIM, NEXT_DUE, READY, Database, by_id
+from tests.python.sql.sqlite_plans import CLAIM, NEXT_DUE, READY, Database, by_id
 
 pytestmark = pytest.mark.slow
 

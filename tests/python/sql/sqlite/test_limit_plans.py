@@ -8,7 +8,7 @@ from typing import Any
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.helpers.sqlite_plans import CLAIM, DELAYED, NEXT_DUE, READY, Database, by_id
+from tests.python.sql.sqlite_plans import CLAIM, DELAYED, NEXT_DUE, READY, Database, by_id
 
 pytestmark = pytest.mark.slow
 

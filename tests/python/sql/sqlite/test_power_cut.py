@@ -16,7 +16,7 @@ from typing import Any, NamedTuple
 import apsw
 import pytest
 
-from tests.python.helpers.sqlite_crash import Told, audit, begun, payload, prepare
+from tests.python.sql.sqlite_crash import Told, audit, begun, payload, prepare
 
 pytestmark = pytest.mark.slow
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from tests.python.helpers.sqlite_costs import StepCounter
-from tests.python.helpers.sqlite_plans import with_any_statistics
+from tests.python.sql.sqlite_plans import with_any_statistics
 
 pytestmark = pytest.mark.slow
 

@@ -8,7 +8,7 @@ import pytest
 
 import alkstore
 from tests.python.helpers.erasure import search
-from tests.python.helpers.lost_tables import lose
+from tests.python.sql.lost_tables import lose
 
 pytestmark = pytest.mark.slow
 

@@ -14,7 +14,7 @@ from alkstore._calls import sqlite as sqlite_calls
 from alkstore._engines.installers import OLDEST_SCHEMA
 from tests.harness import releases
 from tests.harness.features import use_every_feature
-from tests.python.helpers.sqlite_plans import DELAYED, READY, Database
+from tests.python.sql.sqlite_plans import DELAYED, READY, Database
 
 pytestmark = pytest.mark.slow
 

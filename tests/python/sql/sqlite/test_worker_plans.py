@@ -7,7 +7,7 @@ from typing import Any
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS
-from tests.python.helpers.sqlite_plans import CLAIMED, DELAYED, READY, Database
+from tests.python.sql.sqlite_plans import CLAIMED, DELAYED, READY, Database
 
 pytestmark = pytest.mark.slow
 
