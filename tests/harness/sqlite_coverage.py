@@ -18,7 +18,7 @@ import apsw
 
 from alkstore._engines.installers import compose
 from tests.harness.sqlite_tap import CLOCK, ROOT, Case, apsw_driver, load, suite
-from tests.lint.sqlite import statement
+from tools.lint.sqlite import statement
 
 # Maps (trigger, statement or error message) to the reason why the suite cannot reach it.
 EXEMPTIONS: dict[tuple[str, str], str] = {}

@@ -8,7 +8,7 @@
 -- to all text arguments and variables of the call. It conflicts with that of the tables, and may even ignore case. A public function
 -- therefore declares its text arguments again with COLLATE "C", usually while it checks them. A block label with the function's
 -- name makes references such as `ack.queue` find the new variable. An argument that is used only once or twice has COLLATE where it
--- is used, which also covers the other arguments of a nested call. tests/lint/collations.py checks this.
+-- is used, which also covers the other arguments of a nested call. tools/lint/collations.py checks this.
 CREATE OR REPLACE FUNCTION alkstore._refuse_name(what text, name text) RETURNS text
 LANGUAGE plpgsql STABLE
 AS $$

@@ -14,8 +14,8 @@ from alkstore._engines.installers import SCHEMA_VERSION
 from alkstore._engines.sqlite import installation
 from tests.harness import releases
 from tests.harness.features import use_every_feature
-from tests.lint.sqlite import schema
 from tests.python.helpers.commands import objects
+from tools.lint.sqlite import schema
 
 pytestmark = pytest.mark.slow
 

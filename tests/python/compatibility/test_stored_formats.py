@@ -12,10 +12,10 @@ import alkstore
 from alkstore._engines.installers import parse_version
 from tests.harness.features import data_preserved, use_every_feature
 from tests.harness.releases import FORMATS, installer, releases
-from tests.lint.upgrade_steps import stored_objects
 from tests.python.helpers.clock import START, Clock
 from tests.python.helpers.releases import run_release
 from tests.python.helpers.workers import execute
+from tools.lint.upgrade_steps import stored_objects
 
 pytestmark = pytest.mark.slow
 

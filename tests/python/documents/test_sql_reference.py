@@ -127,5 +127,5 @@ def test_the_examples_of_the_procedures_run_in_psql(pg_url: str) -> None:
 
 
 def test_an_object_without_a_topic_is_reported() -> None:
-    with pytest.raises(ValueError, match="add new_call to tests/generate/catalog"):
+    with pytest.raises(ValueError, match="add new_call to tools/generate/catalog"):
         sql_reference.page([Entry("alkstore_new_call", [], "", "Does something.")])

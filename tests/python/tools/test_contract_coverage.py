@@ -1,4 +1,4 @@
-"""Tests for tests/lint/contract_coverage.py."""
+"""Tests for tools/lint/contract_coverage.py."""
 
 from __future__ import annotations
 
@@ -6,7 +6,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.lint import contract_coverage
+from tools.lint import contract_coverage
 
 pytestmark = pytest.mark.slow
 

@@ -1,4 +1,4 @@
-"""Tests that tests/lint/citus.py reports the constructs that Citus rejects."""
+"""Tests that tools/lint/citus.py reports the constructs that Citus rejects."""
 
 from __future__ import annotations
 
@@ -7,7 +7,7 @@ import re
 import pytest
 
 from tests.harness.releases import installer
-from tests.lint import citus
+from tools.lint import citus
 
 pytestmark = pytest.mark.slow
 

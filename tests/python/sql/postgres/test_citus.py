@@ -10,10 +10,10 @@ import pytest
 import alkstore
 from alkstore.tasks import App, Cron
 from tests.harness.server import Server
-from tests.lint.citus import MOVED
 from tests.python.helpers.citus import CITUS
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.manual import ROOT, blocks, run
+from tools.lint.citus import MOVED
 
 pytestmark = pytest.mark.slow
 

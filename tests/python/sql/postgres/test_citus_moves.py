@@ -10,11 +10,11 @@ import psycopg
 import pytest
 
 import alkstore
-from tests.lint.citus import MOVED
 from tests.python.helpers.every_call import make_every_call
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import running
 from tests.python.sql.citus_cluster import open_cluster
+from tools.lint.citus import MOVED
 
 pytestmark = pytest.mark.slow
 in_both_modes = pytest.mark.parametrize("mode", ["block_writes", "auto"])

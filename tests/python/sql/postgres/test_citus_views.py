@@ -4,8 +4,8 @@ import pytest
 from pglast import ast
 
 from tests.harness import releases
-from tests.lint.citus import MOVED, relations_read
-from tests.lint.postgres import parse
+from tools.lint.citus import MOVED, relations_read
+from tools.lint.postgres import parse
 
 pytestmark = pytest.mark.slow
 

@@ -13,9 +13,9 @@ import alkstore
 from alkstore.cli.main import main
 from tests.harness import releases
 from tests.harness.features import OWN, use_every_feature
-from tests.lint.sqlite import schema
 from tests.python.helpers.shared_sqlite import connect, rows
 from tests.python.sql.sqlite_upgrade import everything, statements
+from tools.lint.sqlite import schema
 
 pytestmark = pytest.mark.slow
 

@@ -4,7 +4,7 @@ SELECT plan(13);
 
 CREATE TEMPORARY TABLE functions AS
 SELECT p.oid, p.proname::text AS name, regexp_replace(p.prosrc, '--[^\n]*', '', 'g') AS source, p.provolatile AS volatility, p.prosecdef AS definer,
-  -- A procedure sets its search_path in its body, which tests/lint/postgres.py checks.
+  -- A procedure sets its search_path in its body, which tools/lint/postgres.py checks.
   CASE p.prokind WHEN 'p' THEN ARRAY['search_path=pg_catalog, pg_temp'] ELSE p.proconfig END AS settings,
   l.lanname AS language, left(p.proname, 1) = '_' AS private, p.prorettype = 'trigger'::regtype AS trigger
 FROM pg_proc p JOIN pg_language l ON l.oid = p.prolang

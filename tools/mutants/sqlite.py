@@ -13,8 +13,8 @@ import apsw
 
 from alkstore._engines.installers import compose
 from tests.harness import sqlite_coverage, sqlite_tap
-from tests.mutants.mutations import SQL, Mutant, code_of
-from tests.mutants.reach import cached_reach
+from tools.mutants.mutations import SQL, Mutant, code_of
+from tools.mutants.reach import cached_reach
 
 DRIVER = sqlite_tap.apsw_driver()
 

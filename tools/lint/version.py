@@ -3,7 +3,7 @@
 An installation that has the package's version is not upgraded, and the upgrade tests leave out the
 release that has the checkout's version.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations

@@ -10,7 +10,7 @@ import re
 from collections.abc import Iterator
 from pathlib import Path
 
-from tests.lint.literals import RESERVED_NAMES, strings
+from tools.lint.literals import RESERVED_NAMES, strings
 
 GUIDE = Path(__file__).resolve().parents[2] / "python/private-interfaces.md"
 HEADING = "## Private SQL that Python uses"

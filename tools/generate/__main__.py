@@ -10,8 +10,8 @@ import argparse
 import sys
 from collections.abc import Callable, Iterable
 
-from tests.generate import documents, objects, rights, versions
-from tests.generate.text import ROOT, Outputs
+from tools.generate import documents, objects, rights, versions
+from tools.generate.text import ROOT, Outputs
 
 Step = Callable[[], Outputs]
 
@@ -44,7 +44,7 @@ def run(steps: Iterable[Step], *, check: bool) -> bool:
 
 
 def main() -> int:
-    parser = argparse.ArgumentParser(prog="python -m tests.generate", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tools.generate", description=__doc__)
     parser.add_argument("--check", action="store_true", help="only report outdated files")
     parser.add_argument(
         "--lists",

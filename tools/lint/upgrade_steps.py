@@ -1,6 +1,6 @@
 """Checks that each change to a PostgreSQL table, type or index has a step in sql/postgres/upgrades.
 
-Run by `python -m tests.lint`. tests/python/sql/postgres/test_upgrade.py tests that the steps work.
+Run by `python -m tools.lint`. tests/python/sql/postgres/test_upgrade.py tests that the steps work.
 """
 
 from __future__ import annotations

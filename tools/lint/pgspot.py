@@ -4,7 +4,7 @@ Private functions inherit the search_path of the public function that calls them
 may call them (see tests/sql/postgres/core/privileges.sql). Setting it on them too would slow down
 every call. pgspot does not follow calls, so this check adds the setting to the text it analyzes.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations
@@ -17,7 +17,7 @@ from pathlib import Path
 
 from alkstore._engines.installers import compose
 from alkstore._ops.installation.artifacts import compose_extension
-from tests.lint.postgres import without_meta_commands, without_variable_collations
+from tools.lint.postgres import without_meta_commands, without_variable_collations
 
 PINNED = "SET search_path = pg_catalog, pg_temp"
 # Operators call the clock directly through the views, so it is checked without the added setting.

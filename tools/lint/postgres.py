@@ -1,6 +1,6 @@
 """Checks that sql/postgres parses, qualifies its names, and secures and comments its public API.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations

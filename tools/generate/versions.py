@@ -5,8 +5,8 @@ from __future__ import annotations
 import re
 
 from alkstore._engines.installers import SCHEMA_VERSION
-from tests.generate.text import ROOT, SQL, Outputs, read, with_regions
 from tests.harness.releases import releases
+from tools.generate.text import ROOT, SQL, Outputs, read, with_regions
 
 _VERSION = r"\d+\.\d+\.\d+"
 

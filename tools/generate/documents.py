@@ -12,11 +12,11 @@ import psycopg
 from alkstore._engines.installers import ENGINES, compose
 from alkstore._ops.installation.artifacts import migration_script
 from docs.site import python_reference, sql_reference
-from tests.generate.catalog import ITEMS, LAYERS, in_layer
-from tests.generate.text import ROOT, SQL, Outputs, markdown_table, read, with_regions
 from tests.harness import pgtap
 from tests.harness.contract import clauses
 from tests.harness.server import server_url
+from tools.generate.catalog import ITEMS, LAYERS, in_layer
+from tools.generate.text import ROOT, SQL, Outputs, markdown_table, read, with_regions
 
 _MOST_ARGUMENTS_SHOWN = 8
 

@@ -3,7 +3,7 @@
 sql/postgres/core/names.sql has the reason and the two permitted forms. The SQL tests make every
 call with other collations, but cannot reach every use of every argument.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations
@@ -15,8 +15,8 @@ from typing import Any
 from pglast import ast
 from pglast.enums import FunctionParameterMode
 
-from tests.lint.citus import find_nodes, path, query_trees
-from tests.lint.postgres import Statement, parse
+from tools.lint.citus import find_nodes, path, query_trees
+from tools.lint.postgres import Statement, parse
 
 TEXT_VARIABLE = re.compile(
     r"^ +(\w+) (?:CONSTANT )?(?:pg_catalog\.)?text(?:\[\])?( COLLATE [^ ;]+)?(?:;| :=)", re.M

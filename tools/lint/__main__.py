@@ -1,6 +1,6 @@
 """Runs all static checks of the SQL sources and the Python layers.
 
-    python -m tests.lint
+    python -m tools.lint
 
 Each check is a module in this directory. `make lint` also runs this command.
 """
@@ -12,7 +12,7 @@ from pathlib import Path
 
 from alkstore._engines.installers import ENGINES, SCHEMA_VERSION, compose
 from tests.harness.releases import MissingHistory, all_releases, installer, releases
-from tests.lint import (
+from tools.lint import (
     citus,
     claim_conditions,
     collations,

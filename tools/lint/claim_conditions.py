@@ -4,7 +4,7 @@ claim/rules.sql has the conditions that are written once. If one copy of the oth
 the treatment of a job would depend on the path that claimed it. Copies are found by what they
 decide, and are compared without layout, comments and table aliases.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from typing import Any
 from pglast import ast
 from pglast.stream import RawStream
 
-from tests.lint.citus import find_nodes, query_trees
-from tests.lint.postgres import Statement, parse
+from tools.lint.citus import find_nodes, query_trees
+from tools.lint.postgres import Statement, parse
 
 CLAIM_FILE = re.compile(r"(claim|\blease|choose)\w*\.sql$")
 LEASE = "writes a lease"

@@ -3,7 +3,7 @@
 SQLite resolves the names in a trigger's body only when a statement fires it, so a misspelled column
 would go unnoticed until then. EXPLAIN compiles a statement and its triggers without running them.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations

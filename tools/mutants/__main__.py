@@ -6,15 +6,15 @@ import argparse
 import random
 
 from tests.harness.ram_disk import temporary_files_in_ram
-from tests.mutants import postgres, sqlite
-from tests.mutants.mutations import SQL, mutants_in
+from tools.mutants import postgres, sqlite
+from tools.mutants.mutations import SQL, mutants_in
 
 ENGINES = {"postgres": postgres.open_tester, "sqlite": sqlite.open_tester}
 FOLDERS = "batches claim history limits locks outbox queue scheduler stream tenants"
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(prog="python -m tests.mutants", description=__doc__)
+    parser = argparse.ArgumentParser(prog="python -m tools.mutants", description=__doc__)
     parser.add_argument("engine", choices=ENGINES)
     parser.add_argument("folders", nargs="*", default=FOLDERS.split())
     parser.add_argument("--seed", type=int, default=1)

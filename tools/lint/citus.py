@@ -13,7 +13,7 @@ Neither a ctid nor a row lock survives a shard move. A job's ctid is therefore v
 statement that read it, and a public function must call `_pin_shard` before it locks or changes
 a job. That call also makes the transaction commit in two phases.
 
-Run by `python -m tests.lint`.
+Run by `python -m tools.lint`.
 """
 
 from __future__ import annotations
@@ -27,7 +27,7 @@ from pglast import ast, parse_sql
 from pglast.enums import BoolExprType, CTEMaterialize
 from pglast.visitors import Ancestor, Visitor
 
-from tests.lint.postgres import SCHEMA, Statement, parse, plpgsql_tree, queries, queries_in
+from tools.lint.postgres import SCHEMA, Statement, parse, plpgsql_tree, queries, queries_in
 
 # citus.sql moves these off the coordinator.
 MOVED = {"_job", "_dead_job", "_keyed_job", "_attempt", "_child"}
