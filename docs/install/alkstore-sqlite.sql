@@ -107,7 +107,7 @@ SELECT json_extract('{}', reason) FROM __alkstore_install_error;
 -- number alone is not enough, because a failed 0.4.1 installer could commit it without its schema. `had` is the lower of the
 -- two estimates, encoded as major * 1000 + minor. Without a version number, the objects alone decide.
 --
--- The Python package extracts the query of `lost` by regular expression and runs it too (engines/sqlite/installation.py).
+-- The Python package extracts the query of `lost` by regular expression and runs it too (_engines/sqlite/installation.py).
 INSERT INTO __alkstore_install_error
 WITH lost(name, holds) AS (
   -- since: the minor version that added the table. successor: the table that an upgrade moves its rows to.
@@ -260,6 +260,7 @@ DROP VIEW IF EXISTS main.__alkstore_claimable;
 DROP VIEW IF EXISTS main.__alkstore_clock;
 DROP VIEW IF EXISTS main.__alkstore_count_deleted;
 DROP VIEW IF EXISTS main.__alkstore_current_limits;
+DROP VIEW IF EXISTS main.__alkstore_delay_start;
 DROP VIEW IF EXISTS main.__alkstore_delete_batch;
 DROP VIEW IF EXISTS main.__alkstore_delete_key;
 DROP VIEW IF EXISTS main.__alkstore_delete_receipt;
@@ -276,6 +277,7 @@ DROP VIEW IF EXISTS main.__alkstore_doctor_job_groups;
 DROP VIEW IF EXISTS main.__alkstore_doctor_live_jobs;
 DROP VIEW IF EXISTS main.__alkstore_doctor_orphans;
 DROP VIEW IF EXISTS main.__alkstore_doctor_schedules;
+DROP VIEW IF EXISTS main.__alkstore_doctor_stand_ins;
 DROP VIEW IF EXISTS main.__alkstore_end_batch;
 DROP VIEW IF EXISTS main.__alkstore_end_child;
 DROP VIEW IF EXISTS main.__alkstore_end_short_pass;
@@ -290,6 +292,7 @@ DROP VIEW IF EXISTS main.__alkstore_fail_parent;
 DROP VIEW IF EXISTS main.__alkstore_failed_batch;
 DROP VIEW IF EXISTS main.__alkstore_find_turns;
 DROP VIEW IF EXISTS main.__alkstore_fire;
+DROP VIEW IF EXISTS main.__alkstore_fire_if_retimed;
 DROP VIEW IF EXISTS main.__alkstore_fire_latest;
 DROP VIEW IF EXISTS main.__alkstore_fire_schedule;
 DROP VIEW IF EXISTS main.__alkstore_forget_attempt;
@@ -310,6 +313,7 @@ DROP VIEW IF EXISTS main.__alkstore_jobs_by_expiry;
 DROP VIEW IF EXISTS main.__alkstore_jobs_by_queue_death;
 DROP VIEW IF EXISTS main.__alkstore_jobs_by_retry;
 DROP VIEW IF EXISTS main.__alkstore_jobs_by_serial_key;
+DROP VIEW IF EXISTS main.__alkstore_jobs_by_stand_in;
 DROP VIEW IF EXISTS main.__alkstore_keep_status;
 DROP VIEW IF EXISTS main.__alkstore_mark_batch;
 DROP VIEW IF EXISTS main.__alkstore_merge_histograms;
@@ -371,6 +375,7 @@ DROP VIEW IF EXISTS main.__alkstore_take_over;
 DROP VIEW IF EXISTS main.__alkstore_tell_stand_in;
 DROP VIEW IF EXISTS main.__alkstore_trim_stream;
 DROP VIEW IF EXISTS main.__alkstore_turn_state;
+DROP VIEW IF EXISTS main.__alkstore_unclaimed;
 DROP VIEW IF EXISTS main.__alkstore_walk_batch;
 DROP VIEW IF EXISTS main.alkstore_ack;
 DROP VIEW IF EXISTS main.alkstore_ack_batch;
@@ -491,8 +496,13 @@ DROP TRIGGER IF EXISTS main.__alkstore_key_notice;
 DROP TRIGGER IF EXISTS main.__alkstore_key_related;
 -- End of generated lines
 
--- The current time in Unix seconds. Every call reads the time from this view, so that tests can replace it.
-CREATE VIEW IF NOT EXISTS __alkstore_clock(now) AS SELECT unixepoch();
+-- The current time in Unix seconds, rounded down and up. Every call reads the time from this view, so that tests can replace it.
+CREATE VIEW IF NOT EXISTS __alkstore_clock(now, rounded_up) AS SELECT unixepoch(), unixepoch() + 1;
+
+-- The whole second from which a delay counts, so that it does not end early. A replaced clock has only the column `now`, which counts
+-- as exact: `rounded_up` then refers to the outer query.
+CREATE VIEW IF NOT EXISTS __alkstore_delay_start(start) AS
+SELECT (SELECT rounded_up FROM __alkstore_clock) FROM (SELECT now AS rounded_up FROM __alkstore_clock);
 
 -- Validation of names.
 
@@ -688,7 +698,7 @@ BEGIN
     WHEN json_valid(CAST(NEW.payload AS TEXT)) THEN NULL
     -- json_valid does not say why it fails. It accepts at least 1000 levels, so with fewer brackets the depth is not the cause.
     WHEN length(NEW.payload) - length(replace(replace(NEW.payload, '[', ''), '{', '')) > 1000 THEN
-      RAISE(ABORT, 'AK002 invalid_payload: the payload is nested too deeply (use at most 500 levels), or is not JSON text')
+      RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text, or is nested too deeply (use at most 500 levels)')
     ELSE RAISE(ABORT, 'AK002 invalid_payload: the payload is not JSON text')
   END;
 END;
@@ -1041,7 +1051,7 @@ SELECT job_id, queue, attempt, outcome, error, worker_id, run_at, claimed_at, en
 --   INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id)
 --   VALUES ('emails', 1, 'parts', 2), ('emails', 1, 'parts', 3) RETURNING queue;
 
--- Changes: __alkstore_child, __alkstore_batch, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
+-- Changes: __alkstore_child, __alkstore_batch, __alkstore_strict_batch, __alkstore_key, and `ready` of the parent in __alkstore_job_2.
 --
 -- A waiting parent is blocked with ready = 2. Parents and children also get a row in __alkstore_key, even without a key. Every ack
 -- deletes that row anyway, so a trigger on it ends the child at no cost to other jobs.
@@ -1067,6 +1077,7 @@ SELECT id FROM __alkstore_strict_batch s
 WHERE (SELECT 1 FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = s.id AND outcome IN ('cancelled', 'dead'));
 
 -- Dead-letters the job `id` if it is such a parent. Another tenant's error is not quoted, because its erasure would miss the copy.
+-- No child is live, so the first outcome is `cancelled` or `dead`.
 CREATE VIEW IF NOT EXISTS __alkstore_fail_parent(id, now) AS SELECT NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_fail_parent_call INSTEAD OF INSERT ON __alkstore_fail_parent
@@ -1078,7 +1089,11 @@ BEGIN
     FROM __alkstore_dead_job d, __alkstore_batch b
     WHERE d.id = c.id AND b.id = NEW.id
       AND substr(d.queue, instr(d.queue || '/tenant=', '/tenant=')) = substr(b.queue, instr(b.queue || '/tenant=', '/tenant='))), ''), NEW.now
-  FROM (SELECT * FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id ORDER BY outcome, id DESC LIMIT 1) c;
+  FROM __alkstore_child c NOT INDEXED
+  WHERE c.id = (
+    SELECT max(id) FROM __alkstore_child INDEXED BY __alkstore_child_parent
+    WHERE parent_id = NEW.id
+      AND outcome = (SELECT min(outcome) FROM __alkstore_child INDEXED BY __alkstore_child_parent WHERE parent_id = NEW.id));
 END;
 
 CREATE VIEW IF NOT EXISTS alkstore_add_children(queue, job_id, child_queue, child_id, always) AS
@@ -1134,7 +1149,7 @@ BEGIN
   INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
   SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
   FROM __alkstore_job_2 WHERE id = NEW.parent_id;
-  INSERT INTO __alkstore_strict_batch VALUES (NEW.parent_id);
+  INSERT INTO __alkstore_strict_batch VALUES (NEW.parent_id) ON CONFLICT DO NOTHING;  -- a repair can leave a row
   INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
 END;
 
@@ -1805,18 +1820,14 @@ BEGIN
   VALUES (
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
-  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
-  FROM __alkstore_job_2 j
-  WHERE NEW.unique_key IS NOT NULL AND j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
-    AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
-    AND json_extract(coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)), '$.task')
-      <> json_extract(NEW.payload, '$.task');
-  SELECT RAISE(IGNORE) WHERE NEW.unique_key IS NOT NULL AND EXISTS (
-    SELECT 1 FROM __alkstore_job_2
-    WHERE id = (
-        SELECT max(id) FROM __alkstore_key
-        WHERE queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AND unique_key = NEW.unique_key)
-      AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+  SELECT CASE
+    WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
+      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+    ELSE RAISE(IGNORE)
+  END
+  FROM __alkstore_unclaimed
+  WHERE NEW.unique_key IS NOT NULL AND id = (
+    SELECT max(id) FROM __alkstore_key WHERE queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AND unique_key = NEW.unique_key);
 END;
 
 -- Stores the job. `ready` (see tables.sql) starts as 1 if the job is due and 0 if it is delayed. It starts as 2 if another live
@@ -1852,7 +1863,7 @@ BEGIN
   FROM (
     SELECT
       coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue) AS queue, c.now,
-      coalesce(c.now + NEW.delay_s, CAST(NEW.run_at AS INTEGER), c.now) AS due
+      coalesce(iif(NEW.delay_s + 0 > 0, (SELECT start FROM __alkstore_delay_start), c.now) + NEW.delay_s, CAST(NEW.run_at AS INTEGER), c.now) AS due
     FROM __alkstore_clock c) t;
   INSERT INTO __alkstore_add_keys(id, unique_key, serial_key) VALUES (NEW.job_id, NEW.unique_key, NEW.serial_key);
 END;
@@ -2575,8 +2586,8 @@ END;
 -- - `queue`, `job_id`, `attempt`: the values that the claim returned.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes. Each row of a multi-row `INSERT` is
--- checked separately.
+-- job is no longer processing under that attempt. In that case the job does not change, but a cancelled job gives up the
+-- `serial_key` and the slot that it has kept for this claim. Each row of a multi-row `INSERT` is checked separately.
 --
 -- Errors: AK001 invalid_name.
 --
@@ -2617,7 +2628,8 @@ CREATE VIEW IF NOT EXISTS alkstore_ack_batch(queue, job_id, attempt) AS SELECT N
 CREATE TRIGGER IF NOT EXISTS __alkstore_ack_batch_call INSTEAD OF INSERT ON alkstore_ack_batch
 BEGIN
   INSERT INTO __alkstore_before_ack(queue, job_id, attempt)
-  VALUES (NEW.queue, NEW.job_id, coalesce(NEW.attempt, (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id)));
+  VALUES (NEW.queue, NEW.job_id, coalesce(
+    NEW.attempt, (SELECT attempts FROM __alkstore_job_2 WHERE id = NEW.job_id), (SELECT -attempts FROM __alkstore_job_2 WHERE id = -NEW.job_id)));
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_held
     WHERE id = NEW.job_id AND queue = NEW.queue AND attempt = coalesce(NEW.attempt, attempt));
@@ -2626,7 +2638,7 @@ BEGIN
   DELETE FROM __alkstore_payload WHERE id = NEW.job_id;
 END;
 
--- Validates the queue name and records the attempt, for every kind of ack. Both are rarely needed, and one nested call for the two
+-- Validates the queue name, ends a stand-in and records the attempt, for every kind of ack. These are rarely needed, and one nested call
 -- is cheaper than one for each. The condition must be true for every name that __alkstore_check_name rejects.
 CREATE VIEW IF NOT EXISTS __alkstore_before_ack(queue, job_id, attempt) AS SELECT NULL, NULL, NULL WHERE 0;
 
@@ -2650,7 +2662,8 @@ END;
 --   all of `min(3600, backoff_base_s * 2^(attempt - 1))` seconds, not counting released attempts.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes.
+-- job is no longer processing under that attempt. In that case the job does not change, but a cancelled job gives up the
+-- `serial_key` and the slot that it has kept for this claim.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -2706,10 +2719,10 @@ BEGIN
     worker_id = NULL,
     claimed_at = NULL,
     claim_expires_at = NULL,
-    run_at = NEW.now + NEW.delay_s,
+    run_at = iif(NEW.delay_s > 0, (SELECT start FROM __alkstore_delay_start) + NEW.delay_s, NEW.now),
     retry_error = coalesce(NEW.error, retry_error),
     ready = iif((SELECT cancelled_at FROM __alkstore_batch WHERE id = NEW.id) IS NULL, NEW.delay_s = 0, 2),
-    due_at = iif(NEW.delay_s > 0, NEW.now + NEW.delay_s, 0)
+    due_at = iif(NEW.delay_s > 0, (SELECT start FROM __alkstore_delay_start) + NEW.delay_s, 0)
   WHERE id = NEW.id;
 END;
 
@@ -2721,7 +2734,8 @@ END;
 --   immediately and keeps its `run_at`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes.
+-- job is no longer processing under that attempt. In that case the job does not change, but a cancelled job gives up the
+-- `serial_key` and the slot that it has kept for this claim.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -2761,7 +2775,7 @@ BEGIN
   WHERE id = NEW.id;
   UPDATE __alkstore_job_2 SET
     ready = iif(ready = 2, 2, 0),
-    (run_at, due_at) = (SELECT now + CAST(NEW.delay_s AS INTEGER), now + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_clock)
+    (run_at, due_at) = (SELECT start + CAST(NEW.delay_s AS INTEGER), start + CAST(NEW.delay_s AS INTEGER) FROM __alkstore_delay_start)
   WHERE id = NEW.id AND CAST(NEW.delay_s AS INTEGER) > 0;
 END;
 
@@ -2771,7 +2785,8 @@ END;
 -- - `error`: a message, stored as `last_error`. Default: `failed`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes.
+-- job is no longer processing under that attempt. In that case the job does not change, but a cancelled job gives up the
+-- `serial_key` and the slot that it has kept for this claim.
 --
 -- Errors: AK001 invalid_name.
 --
@@ -2804,7 +2819,8 @@ END;
 --   job's `visibility_timeout_s`.
 --
 -- With `RETURNING`, the statement returns a row if the claim is still valid, and no row if the lease has expired or the
--- job is no longer processing under that attempt. In that case nothing changes.
+-- job is no longer processing under that attempt. In that case the job does not change, but a cancelled job keeps its
+-- `serial_key` and its slot for the new lease.
 --
 -- Errors: AK001 invalid_name, AK003 invalid_option.
 --
@@ -2943,45 +2959,56 @@ BEGIN
   INSERT INTO __alkstore_release VALUES (NEW.job_id, NEW.delay_s);
 END;
 
--- A stand-in keeps the turn of a serial job that was removed while it was running, until its handler has ended.
+-- A stand-in keeps the serial_key's turn and the concurrency slot of a job that was removed while it was running, until its
+-- handler has ended.
 --
--- The stand-in is a job with the negated ID, which makes it the first of its key. It has the job's claim, no payload and
--- no attempts left. If it lapses, a claim finds it exhausted, and __alkstore_bury drops it. It has no history, and
--- alkstore_jobs does not list it.
+-- Changes: __alkstore_job_2, __alkstore_key and __alkstore_queue_limit.
 --
--- Changes: __alkstore_job_2 and __alkstore_key.
+-- A stand-in is a row of __alkstore_job_2 with the job's claim, no payload and no attempts left. Its ID and attempt number are the
+-- job's, negated, so no call that names the job finds it, and it is the first of its key. The worker's refused calls are passed on
+-- to it: a heartbeat extends it, and any outcome deletes it. If it lapses, a claim finds it exhausted, and __alkstore_bury drops it.
+--
+-- A query that lists or counts jobs must leave out the negative IDs.
 
--- Adds a stand-in if the job `id` is a running serial job. The caller removes the job next.
+-- Adds a stand-in if the job `id` needs one. `id` is NULL unless the job has a valid claim. The caller removes the job next.
+--
+-- run_at is the time of the removal. A job that was swept and revived may still have its earlier stand-in.
 CREATE VIEW IF NOT EXISTS __alkstore_add_stand_in(id) AS SELECT NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_stand_in_call INSTEAD OF INSERT ON __alkstore_add_stand_in
-WHEN (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id) IS NOT NULL
-  AND (SELECT id FROM __alkstore_held WHERE id = NEW.id) > 0
+WHEN NEW.id AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = -NEW.id)
 BEGIN
+  UPDATE __alkstore_queue_limit SET held = (SELECT json_group_array(DISTINCT iif(value = NEW.id, -value, value)) FROM json_each(held))
+  WHERE queue IN (
+      (SELECT queue FROM __alkstore_job_2 WHERE id = NEW.id),
+      (SELECT '__alkstore_shared_' || substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM __alkstore_job_2 WHERE id = NEW.id))
+    AND NEW.id IN (SELECT value FROM json_each(held));
+  SELECT RAISE(IGNORE) WHERE changes() = 0 AND (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id) IS NULL;
   INSERT INTO __alkstore_job_2 (
     id, queue, payload, priority, attempts, max_attempts, visibility_timeout_s, backoff_base_s, created_at, run_at,
     worker_id, claimed_at, claim_expires_at, ready, due_at)
   SELECT
-    -id, queue, 'null', 0, attempts, attempts, visibility_timeout_s, 0, created_at, run_at,
+    -id, queue, 'null', 0, -attempts, -attempts, visibility_timeout_s, 0, created_at, (SELECT now FROM __alkstore_clock),
     worker_id, claimed_at, claim_expires_at, 0, due_at
   FROM __alkstore_job_2 WHERE id = NEW.id;
   INSERT INTO __alkstore_key(id, queue, serial_key) SELECT -id, queue, serial_key FROM __alkstore_key WHERE id = NEW.id;
 END;
 
--- Passes a worker's call on to the stand-in of its claim, if there is one. A heartbeat extends it, and any other
--- outcome ends it. It does not call __alkstore_bury, which every ack would then have to compile.
+-- Passes a worker's call on to the stand-in of its claim, if there is one. It does not call __alkstore_bury, which every ack would
+-- then have to compile.
 CREATE VIEW IF NOT EXISTS __alkstore_tell_stand_in(queue, job_id, attempt, outcome, extend_s) AS
 SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_tell_stand_in_call INSTEAD OF INSERT ON __alkstore_tell_stand_in
-WHEN (SELECT id FROM __alkstore_held WHERE id = -NEW.job_id AND queue = NEW.queue AND attempt = NEW.attempt) < 0
+WHEN (SELECT id FROM __alkstore_held WHERE id = -NEW.job_id AND queue = NEW.queue AND attempt = -NEW.attempt) < 0
 BEGIN
   UPDATE __alkstore_job_2 SET (claim_expires_at, due_at) = (
     SELECT now + coalesce(NEW.extend_s, visibility_timeout_s), now + coalesce(NEW.extend_s, visibility_timeout_s) + 1
     FROM __alkstore_clock)
   WHERE id = -NEW.job_id;
-  DELETE FROM __alkstore_key WHERE id = -NEW.job_id AND NEW.outcome IS NOT 'heartbeat';
-  DELETE FROM __alkstore_job_2 WHERE id = -NEW.job_id AND NEW.outcome IS NOT 'heartbeat';
+  SELECT RAISE(IGNORE) WHERE NEW.outcome = 'heartbeat';
+  DELETE FROM __alkstore_key WHERE id = -NEW.job_id;
+  DELETE FROM __alkstore_job_2 WHERE id = -NEW.job_id;
 END;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_bury_stand_in INSTEAD OF INSERT ON __alkstore_bury
@@ -2991,8 +3018,16 @@ BEGIN
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
 END;
 
+-- The removed jobs that have a stand-in. The Python package reads this view, so keep its name and columns.
+CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_stand_in AS
+SELECT
+  queue, -id AS job_id, (SELECT serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, worker_id, run_at AS removed_at,
+  claim_expires_at
+FROM __alkstore_job_2 j WHERE id < 0;
+
 -- alkstore_cancel: Deletes the pending or processing job `job_id` from `queue`. A worker that is running the job is not
--- interrupted, but its claim becomes invalid. For an outbox message, give `outbox` instead of `queue`.
+-- interrupted, but its claim becomes invalid. The job keeps its turn in a `serial_key` and its slot under a concurrency limit
+-- until that worker sends an outcome, or the lease expires. For an outbox message, give `outbox` instead of `queue`.
 --
 -- With `RETURNING`, the statement returns a row if the job was deleted, and no row if there is no such job or it is
 -- dead.
@@ -3004,7 +3039,7 @@ END;
 
 -- Changes: deletes from __alkstore_key, __alkstore_job_2 and __alkstore_payload. The key must be deleted before the job, so
 -- that its trigger can unblock the next job with the same serial_key (see keys.sql). With history, it adds to __alkstore_attempt
--- and __alkstore_status.
+-- and __alkstore_status. A running job can leave a stand-in (stand_ins.sql), which has a negative ID and cannot be cancelled.
 CREATE VIEW IF NOT EXISTS alkstore_cancel(queue, job_id, outbox) AS SELECT NULL, NULL, NULL WHERE 0;
 
 CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_call INSTEAD OF INSERT ON alkstore_cancel
@@ -3012,7 +3047,7 @@ BEGIN
   INSERT INTO __alkstore_check_target VALUES (NEW.queue, NEW.outbox);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
+    WHERE id = NEW.job_id AND id > 0 AND queue = coalesce('__alkstore_outbox_' || NEW.outbox, NEW.queue));
   INSERT INTO __alkstore_cancel VALUES (NEW.job_id);
 END;
 
@@ -3022,7 +3057,7 @@ CREATE VIEW IF NOT EXISTS __alkstore_cancel(id) AS SELECT NULL WHERE 0;
 CREATE TRIGGER IF NOT EXISTS __alkstore_cancel_job INSTEAD OF INSERT ON __alkstore_cancel
 BEGIN
   INSERT INTO __alkstore_before_cancel VALUES (NEW.id);
-  INSERT INTO __alkstore_add_stand_in VALUES (NEW.id);
+  INSERT INTO __alkstore_add_stand_in VALUES ((SELECT id FROM __alkstore_held WHERE id = NEW.id));
   DELETE FROM __alkstore_key WHERE id = NEW.id;
   DELETE FROM __alkstore_job_2 WHERE id = NEW.id;
   DELETE FROM __alkstore_payload WHERE id = NEW.id;
@@ -3094,7 +3129,7 @@ BEGIN
   INSERT INTO __alkstore_cancelled(id, cancelled, done)
   SELECT 1, 0, s.done
   FROM (
-    SELECT NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND queue = NEW.queue) AND NOT EXISTS (
+    SELECT NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = NEW.job_id AND id > 0 AND queue = NEW.queue) AND NOT EXISTS (
       SELECT 1 FROM __alkstore_batch
       WHERE id = NEW.job_id AND +queue = NEW.queue
         AND (cancelled_at IS NOT NULL OR EXISTS (SELECT 1 FROM __alkstore_cancellable WHERE id = NEW.job_id))) AS done) s
@@ -3301,7 +3336,8 @@ BEGIN
     WHERE id = NEW.job_id AND queue = NEW.queue AND claim_expires_at IS NULL
       AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
   INSERT INTO __alkstore_move_to(id, run_at, now)
-  SELECT NEW.job_id, coalesce(now + CAST(NEW.delay_s AS INTEGER), CAST(NEW.run_at AS INTEGER)), now FROM __alkstore_clock;
+  SELECT NEW.job_id, coalesce(iif(NEW.delay_s + 0 > 0, start, now) + CAST(NEW.delay_s AS INTEGER), CAST(NEW.run_at AS INTEGER)), now
+  FROM __alkstore_clock, __alkstore_delay_start;
   UPDATE __alkstore_job_2 SET priority = CAST(NEW.priority AS INTEGER) WHERE id = NEW.job_id AND NEW.priority IS NOT NULL;
 END;
 
@@ -3415,16 +3451,12 @@ BEGIN
         WHERE o.queue = NEW.queue AND o.id < j.id
           AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
         LIMIT 1 OFFSET 1) IS NULL));
-  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
-  FROM __alkstore_job_2 j
-  WHERE NEW.unique_key IS NOT NULL AND j.id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
-    AND j.attempts = 0 AND (j.expires_at IS NULL OR j.expires_at >= (SELECT now FROM __alkstore_clock))
-    AND json_extract(coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)), '$.task')
-      <> json_extract(NEW.payload, '$.task');
-  SELECT RAISE(IGNORE) WHERE NOT EXISTS (
-    SELECT 1 FROM __alkstore_job_2
-    WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key)
-      AND attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock)));
+  SELECT CASE
+    WHEN count(*) = 0 THEN RAISE(IGNORE)
+    WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
+      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+  END
+  FROM __alkstore_unclaimed WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key);
 
   INSERT INTO __alkstore_replace_job(id, payload, delay_s, max_delay_s)
   VALUES (
@@ -3444,8 +3476,9 @@ CREATE VIEW IF NOT EXISTS __alkstore_replace_job(id, payload, delay_s, max_delay
 CREATE TRIGGER IF NOT EXISTS __alkstore_replace_job_call INSTEAD OF INSERT ON __alkstore_replace_job
 BEGIN
   INSERT INTO __alkstore_move_to(id, run_at, now)
-  SELECT j.id, min(c.now + NEW.delay_s, coalesce(j.created_at + NEW.max_delay_s, c.now + NEW.delay_s)), c.now
-  FROM __alkstore_job_2 j, __alkstore_clock c WHERE j.id = NEW.id;
+  SELECT id, min(due, coalesce(created_at + NEW.max_delay_s, due)), now
+  FROM __alkstore_job_2, (SELECT now, iif(NEW.delay_s > 0, start, now) + NEW.delay_s AS due FROM __alkstore_clock, __alkstore_delay_start)
+  WHERE id = NEW.id;
   INSERT INTO __alkstore_store_payload(id, payload) VALUES (NEW.id, NEW.payload);
 END;
 
@@ -3467,7 +3500,7 @@ END;
 --
 -- Example:
 --   INSERT INTO alkstore_debounce(queue, unique_key, payload, delay_s, max_delay_s)
---   VALUES ('emails', 'digest-7', '{"to": 7}', 10, 60) RETURNING (SELECT job_id FROM alkstore_debounced);
+--   VALUES ('emails', 'digest-7', '{"to": 7}', 10, 60) RETURNING (SELECT job_id FROM alkstore_debounced WHERE queue NOTNULL);
 
 -- Changes: the same tables as alkstore_replace_job and alkstore_enqueue.
 --
@@ -3499,8 +3532,8 @@ BEGIN
   END;
 END;
 
--- alkstore_debounced: Returns the job that `alkstore_debounce` has just added. Read it in the `RETURNING` clause of a
--- statement that makes one call.
+-- alkstore_debounced: Returns the job that `alkstore_debounce` has just added. Read it in the `RETURNING` clause, where
+-- the condition `queue NOTNULL` makes SQLite read it again for each row of the statement.
 --
 -- - `job_id`: the ID of the new job.
 --
@@ -3759,12 +3792,13 @@ BEGIN
   WHERE queue = NEW.queue AND prune_at < NEW.now
   LIMIT NEW.pruned;
 
+  -- The subquery selects the same jobs as the next statement.
   INSERT INTO __alkstore_add_stand_in
   SELECT id FROM (
-    SELECT id, ready FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
+    SELECT id, claim_expires_at FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires
     WHERE queue = NEW.queue AND ready IN (-1, 0, 1, 2) AND expires_at < NEW.now
     LIMIT NEW.expired)
-  WHERE ready = 0;  -- delayed or claimed
+  WHERE claim_expires_at >= NEW.now;
 
   INSERT INTO __alkstore_bury(id, last_error, died_at)
   SELECT id, 'expired', NEW.now
@@ -3789,7 +3823,8 @@ BEGIN
 END;
 
 -- alkstore_end_claims: Ends the claims of a dead worker, so that its jobs need not wait for their leases to expire. The
--- attempts count toward `max_attempts`. If the worker is still alive, its jobs may run twice at the same time.
+-- attempts count toward `max_attempts`. If the worker is still alive, its jobs may run twice at the same time. The call
+-- also frees the `serial_key` and the slot that a cancelled job keeps for that worker.
 --
 -- - `queue`: the queue name. The call includes the queue's tenants.
 -- - `worker_id`: the ID under which the worker claimed the jobs.
@@ -3815,11 +3850,12 @@ BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_job_2 SELECT j.* FROM (
     SELECT NEW.job_id AS id UNION ALL
-    SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in
-    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+    SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in (stand_ins.sql)
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE NEW.job_id IS NULL AND ready = 0 AND worker_id = NEW.worker_id AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
   CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
   WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
-    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+    AND (abs(attempts) = CAST(NEW.attempt AS NUMERIC)) IS NOT 0 AND claim_expires_at >= now
   ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
   SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;
@@ -3854,12 +3890,14 @@ BEGIN
       OR EXISTS (SELECT 1 FROM json_each(NEW.except_ids) WHERE CAST(value AS INTEGER) IS NOT +value) END;
   INSERT INTO __alkstore_job_2 SELECT j.* FROM (
     SELECT NEW.job_id AS id UNION ALL
-    SELECT job_id FROM __alkstore_jobs_by_due WHERE NEW.job_id IS NULL AND claimed AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
+    SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in (stand_ins.sql)
+    SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+    WHERE NEW.job_id IS NULL AND ready = 0 AND worker_id = NEW.worker_id AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
   CROSS JOIN __alkstore_job_2 j USING (id), __alkstore_clock
   WHERE worker_id = NEW.worker_id AND NEW.queue IN (queue, substr(queue, 1, instr(queue, '/tenant=') - 1))
-    AND (attempts = NEW.attempt) IS NOT 0 AND claim_expires_at >= now
+    AND (abs(attempts) = CAST(NEW.attempt AS NUMERIC)) IS NOT 0 AND claim_expires_at >= now
     AND (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NULL
-    AND NOT EXISTS (SELECT 1 FROM json_each(NEW.except_ids) e WHERE CAST(e.value AS INTEGER) = j.id)
+    AND NOT EXISTS (SELECT 1 FROM json_each(NEW.except_ids) e WHERE CAST(e.value AS INTEGER) = abs(j.id))
   ON CONFLICT DO UPDATE SET (claim_expires_at, due_at) = (SELECT now - 1, now FROM __alkstore_clock);
   SELECT RAISE(IGNORE) WHERE changes() = 0;
 END;
@@ -3878,7 +3916,8 @@ END;
 --
 -- Example:
 --   INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('emails', 'event-7', '{"to": 7}')
---   RETURNING (SELECT job_id FROM alkstore_enqueued_once), (SELECT added FROM alkstore_enqueued_once);
+--   RETURNING (SELECT job_id FROM alkstore_enqueued_once WHERE queue NOTNULL),
+--     (SELECT added FROM alkstore_enqueued_once WHERE queue NOTNULL);
 
 -- Changes: __alkstore_idempotency_key_2, __alkstore_enqueued_once, and the tables that alkstore_enqueue changes.
 CREATE VIEW IF NOT EXISTS alkstore_enqueue_once(
@@ -3902,7 +3941,7 @@ CREATE UNIQUE INDEX IF NOT EXISTS __alkstore_idempotency_key_2_name ON __alkstor
 CREATE TABLE IF NOT EXISTS __alkstore_enqueued_once (id INTEGER PRIMARY KEY, job_id INTEGER, added INTEGER);
 
 -- alkstore_enqueued_once: Returns the result of the last `alkstore_enqueue_once`. Read it in the same transaction, or in
--- the `RETURNING` clause of a statement that makes one call.
+-- the `RETURNING` clause. There, the condition `queue NOTNULL` makes SQLite read it again for each row of the statement.
 --
 -- - `job_id`: the ID of the key's first job.
 -- - `added`: 1 if the call added that job, and 0 for a duplicate.
@@ -3929,7 +3968,8 @@ BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
   FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
-    AND prune_at >= (SELECT now FROM __alkstore_clock) AND task <> json_extract(NEW.payload, '$.task');
+    AND prune_at >= (SELECT now FROM __alkstore_clock)
+    AND json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task');
   DELETE FROM __alkstore_enqueued_once WHERE id = 1;
   INSERT INTO __alkstore_enqueued_once(id, job_id, added)
   SELECT 1, job_id, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
@@ -3973,6 +4013,17 @@ BEGIN
   DELETE FROM __alkstore_idempotency_key_2 WHERE rowid = NEW.id;
 END;
 
+-- A key stands for the calls of one task. Treating another task's call as a duplicate would lose it, so the calls that take an
+-- idempotency key or a unique_key refuse it.
+--
+-- The unexpired jobs that are waiting for their first claim, with their tasks. The last job of a unique_key deduplicates it while it
+-- is in this view.
+CREATE VIEW IF NOT EXISTS __alkstore_unclaimed(id, task) AS
+SELECT id, (
+  SELECT json_extract(json, '$.task') FROM (SELECT coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS json)
+  WHERE json_type(json, '$.task') = 'text')
+FROM __alkstore_job_2 j WHERE attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock));
+
 -- alkstore_next_due: Shows, for each `queue`, the earliest time (`next_due`) at which a claim would find a job. A worker
 -- can use it to decide how long to sleep. If a job is ready, the time is now or earlier. Otherwise it is when the next
 -- delayed job is due or the next lease expires. If the queue has a limit, the time is no earlier than when the limit
@@ -4006,7 +4057,7 @@ SELECT e.queue FROM each e WHERE e.queue NOT IN ('', x'');
 -- The result is the earliest of three candidates, by the value of `ready` (see tables.sql):
 --    1  The first claimable job. Any one is enough, because its time has already come. The lowest due_at matters only if the
 --       clock has moved backward and none is claimable.
---    0  The first delay or lease that ends before its job expires.
+--    0  The first delay or lease that ends before its job expires. The parent of a failed child has due_at = 0 (children.sql).
 --   -1  A job that was set aside as expired, but is valid again because the clock has moved backward.
 --
 -- The second argument of max() is the time from which the limits allow a claim: the rate's next tick, and the lapse that brings
@@ -4027,7 +4078,7 @@ SELECT e.json, e.value, max((
       AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
     UNION ALL
     SELECT
-      (SELECT j.due_at FROM __alkstore_job_2 j
+      (SELECT iif(j.due_at = 0, j.run_at, j.due_at) FROM __alkstore_job_2 j
        WHERE j.queue = e.value AND j.ready = 0
          AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
        ORDER BY j.due_at LIMIT 1)
@@ -4792,7 +4843,7 @@ LEFT JOIN __alkstore_schedule_state t ON t.name = s.name LEFT JOIN __alkstore_sc
 --   same units and defaults as in `alkstore_enqueue`.
 --
 -- Replacing a schedule replaces its queue, payload and options. The next run stays the same unless `spec` changes or
--- `start_at` moves the run times.
+-- `start_at` moves the run times. In that case the call first enqueues the runs that are due.
 --
 -- Errors: AK001 invalid_name, AK002 invalid_payload, AK003 invalid_option, AK004 invalid_spec.
 --
@@ -4803,6 +4854,7 @@ LEFT JOIN __alkstore_schedule_state t ON t.name = s.name LEFT JOIN __alkstore_sc
 
 -- Changes: __alkstore_schedule_2 and __alkstore_schedule_state.
 --   It clears the schedule's rows in __alkstore_schedule_detail and __alkstore_planned_run.
+--   A change of the timing can also change the tables of fire_schedules.sql.
 CREATE VIEW IF NOT EXISTS alkstore_schedule(
   name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key) AS
 SELECT NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -4811,6 +4863,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_schedule_check INSTEAD OF INSERT ON alks
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name), ('queue', NEW.queue);
   INSERT INTO __alkstore_check_interval VALUES (NEW.spec);
+  INSERT INTO __alkstore_fire_if_retimed(name, spec, start_at) VALUES (NEW.name, NEW.spec, NEW.start_at);
   INSERT INTO __alkstore_rewind SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_save_schedule(
     name, spec, queue, payload, priority, max_attempts, expires_s, start_at, unique_key, serial_key)
@@ -4822,6 +4875,21 @@ BEGIN
     catch_up = NULL, job_payload = NULL, visibility_timeout_s = NULL, backoff_base_s = NULL, dead_letter_retention_s = NULL, job_ids = '[]'
   WHERE name = NEW.name AND catch_up IS NOT NULL;
   DELETE FROM __alkstore_planned_run WHERE name = NEW.name;
+END;
+
+-- Fires a schedule that is about to be replaced, if the new timing would drop its due runs. A new calendar keeps those of another
+-- calendar. It replaces those of an interval if it lists a past time after that interval's last run.
+CREATE VIEW IF NOT EXISTS __alkstore_fire_if_retimed(name, spec, start_at, run_times) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+
+CREATE TRIGGER IF NOT EXISTS __alkstore_fire_if_retimed_call INSTEAD OF INSERT ON __alkstore_fire_if_retimed
+BEGIN
+  INSERT INTO alkstore_fire_schedules(name)
+  SELECT name FROM __alkstore_schedule_2, __alkstore_clock
+  WHERE name = NEW.name AND next_run_at <= now AND CASE
+    WHEN NEW.run_times IS NULL THEN spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0
+    ELSE interval_s > 0 AND NOT EXISTS (
+      SELECT 1 FROM json_each(NEW.run_times) WHERE CAST(value AS INTEGER) BETWEEN next_run_at - interval_s + 1 AND now)
+  END;
 END;
 
 -- Prepares to replace a schedule. A step back of more than 3 hours is taken for a correction of the clock, and the schedule starts
@@ -4895,11 +4963,6 @@ BEGIN
     CAST(NEW.start_at AS INTEGER) IS NOT NEW.start_at
     OR CAST(NEW.start_at AS INTEGER) NOT BETWEEN -62135596800 AND 253402300799);
   DELETE FROM __alkstore_schedule_state WHERE name = NEW.name AND NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
-  -- A new timing drops an interval's due runs, so they are enqueued first. A new calendar makes them up itself.
-  INSERT INTO alkstore_fire_schedules(name)
-  SELECT name FROM __alkstore_schedule_2
-  WHERE name = NEW.name AND next_run_at <= NEW.now AND interval_s > 0 AND NEW.interval_s > 0
-    AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0);
   INSERT INTO __alkstore_schedule_state(name, advanced_at)
   SELECT name, NEW.now FROM __alkstore_schedule_2
   WHERE name = NEW.name AND NEW.interval_s > 0 AND (spec <> NEW.spec OR (next_run_at - NEW.start_at) % interval_s <> 0)
@@ -5031,7 +5094,7 @@ END;
 --   INSERT INTO alkstore_set_schedule(name, spec, queue, payload, run_times)
 --   VALUES ('invoices', 'monthly', 'billing', '{}', json_array(unixepoch('2030-01-01 06:00'), unixepoch('2030-02-01 06:00')));
 
--- Changes: the tables in tables.sql.
+-- Changes: the tables in tables.sql. A change of the timing can also change the tables of fire_schedules.sql.
 CREATE VIEW IF NOT EXISTS alkstore_set_schedule(
   name, spec, queue, payload, run_times, payloads, job_payload, catch_up, priority, max_attempts, expires_s, start_at, unique_key,
   serial_key, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) AS
@@ -5055,6 +5118,7 @@ BEGIN
   INSERT INTO __alkstore_check_payload SELECT NEW.job_payload WHERE NEW.job_payload IS NOT NULL;
   INSERT INTO __alkstore_check_options(visibility_timeout_s, backoff_base_s, dead_letter_retention_s)
   VALUES (NEW.visibility_timeout_s, NEW.backoff_base_s, NEW.dead_letter_retention_s);
+  INSERT INTO __alkstore_fire_if_retimed(name, spec, start_at, run_times) VALUES (NEW.name, NEW.spec, NEW.start_at, NEW.run_times);
   INSERT INTO __alkstore_rewind SELECT NEW.name, now FROM __alkstore_clock;
   INSERT INTO __alkstore_schedule_detail(
     name, catch_up, job_payload, visibility_timeout_s, backoff_base_s, dead_letter_retention_s, job_ids, fired_until)
@@ -5327,8 +5391,13 @@ BEGIN
     dead_letter_retention_s)
   SELECT
     s.queue, coalesce(NEW.payload, r.payload, d.job_payload, s.payload), iif(s.serial_key IS NULL, NEW.boundary, NULL), s.priority,
-    s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts, iif(NEW.is_extra, NULL, s.unique_key), s.serial_key,
-    d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
+    s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts,
+    -- A run is no duplicate of another task's job. Nobody would see an error, so the run goes without the key.
+    iif(NEW.is_extra OR (
+      SELECT task <> json_extract(json, '$.task') AND json_type(json, '$.task') = 'text'
+      FROM __alkstore_unclaimed, (SELECT coalesce(r.payload, d.job_payload, s.payload) AS json)
+      WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = s.queue AND unique_key = s.unique_key)), NULL, s.unique_key),
+    s.serial_key, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
   FROM __alkstore_schedule_2 s
   LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
   LEFT JOIN __alkstore_planned_run r ON r.name = s.name AND r.run_at = NEW.boundary AND NEW.is_extra IS NULL
@@ -5422,7 +5491,8 @@ END;
 --
 -- - `scheduled_for`: the Unix timestamp that becomes the job's `run_at`. It cannot be in the future.
 -- - `payload`: the job's JSON. Default: the schedule's `job_payload` or `payload`. A `Cron` or `Daily` task also gets
---   its `scheduled_for`. For any other calendar with `payloads`, pass the run's payload, because it is not kept.
+--   its `scheduled_for`. Any other calendar requires it if it has `payloads` or no planned run, because the payloads
+--   of past runs are not kept.
 --
 -- With `RETURNING`, the statement returns no row if there is no such schedule. Read the job from `alkstore_fired`.
 --
@@ -5435,7 +5505,8 @@ END;
 CREATE VIEW IF NOT EXISTS alkstore_trigger_run(name, scheduled_for, payload) AS SELECT NULL, NULL, NULL WHERE 0;
 
 -- A calendar does not keep the payloads of past runs, but that of a task can be rebuilt: it is job_payload with the run time and the
--- time zone, which is the last word of the spec. rtrim finds that word by removing every character but a space.
+-- time zone, which is the last word of the spec. rtrim finds that word by removing every character but a space. Any other calendar
+-- has the default only if all of its planned runs do.
 CREATE TRIGGER IF NOT EXISTS __alkstore_trigger_run_call INSTEAD OF INSERT ON alkstore_trigger_run
 BEGIN
   INSERT INTO __alkstore_check_public_name VALUES ('name', NEW.name);
@@ -5445,6 +5516,11 @@ BEGIN
     OR CAST(NEW.scheduled_for AS INTEGER) NOT BETWEEN -62135596800 AND (SELECT now FROM __alkstore_clock);
   DELETE FROM __alkstore_fired WHERE position > 0;
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (SELECT 1 FROM __alkstore_schedule_2 WHERE name = NEW.name);
+  SELECT RAISE(ABORT, 'AK003 invalid_option: pass a payload to trigger_run, because a calendar does not keep those of past runs')
+  FROM __alkstore_schedule_2 s JOIN __alkstore_schedule_detail d USING (name)
+  WHERE s.name = NEW.name AND s.interval_s = 0 AND NEW.payload IS NULL
+    AND (d.job_payload GLOB '{"*}' AND (s.payload GLOB '{"periodic":*' OR s.payload GLOB '{"scheduled_task":*')) IS NOT TRUE
+    AND (SELECT min(payload IS NULL) FROM __alkstore_planned_run WHERE name = NEW.name) IS NOT TRUE;
   UPDATE __alkstore_schedule_state SET lost_run_at = NULL, lost_at = NULL
   WHERE name = NEW.name AND lost_run_at = CAST(NEW.scheduled_for AS INTEGER);
   INSERT INTO __alkstore_fire(name, boundary, now, is_extra, payload)
@@ -6470,7 +6546,8 @@ END;
 -- No index finds a tenant in every queue, the notices about its jobs, or its ended children in the batches of others. Such indexes
 -- would slow down every job. The steps therefore read all job tables together in ID order, and save their position
 -- (purge_history.sql). A job keeps its ID when it is acked, dies or is revived. The order also puts a parent before its children,
--- and a job before the notice of its death.
+-- and a job before the notice of its death. Stand-ins (queue/stand_ins.sql) have negative IDs, and go after the scan, when no job is
+-- left that a cancel could turn into one.
 --
 -- A step reads a window of 20 * max(n, 100) rows of each job table. The schedules are read in full in the first and last windows,
 -- and the tables of __alkstore_erase_settings after the last.
@@ -6522,7 +6599,7 @@ BEGIN
   INSERT INTO __alkstore_erase_job(id, n, suffix)
   SELECT DISTINCT id, NEW.n, NEW.suffix
   FROM (
-    SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > NEW.passed AND id <= NEW.last_id
+    SELECT id, queue, payload FROM __alkstore_job_2 WHERE id > max(NEW.passed, 0) AND id <= NEW.last_id
     UNION ALL SELECT id, queue, payload FROM __alkstore_dead_job WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_ended_batch NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
     UNION ALL SELECT id, queue, NULL FROM __alkstore_status NOT INDEXED WHERE id > NEW.passed AND id <= NEW.last_id
@@ -6630,6 +6707,8 @@ BEGIN
   -- With n = 0, this reports that the erasure is not done.
   INSERT INTO __alkstore_count_deleted
   SELECT 0, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name WHERE suffix = NEW.suffix LIMIT 1;
+  INSERT INTO __alkstore_bury(id)
+  SELECT id FROM __alkstore_job_2 WHERE id < 0 AND substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_receipt WHERE substr(queue, instr(queue, '/tenant=')) = NEW.suffix AND queue NOT GLOB '__alkstore_*';
   DELETE FROM __alkstore_turn WHERE EXISTS (
     SELECT 1 FROM json_each(json_insert(recent, '$[#]', served, '$[#]', goal, '$[#]', scanned)) WHERE value = queue || NEW.suffix);
@@ -6780,7 +6859,7 @@ FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
 -- - `attempts`: the latest attempt number.
 -- - `created_at`, `run_at`: when the job was enqueued and due. `created_at` can be NULL after an ack or cancel.
 -- - `started_at`, `ended_at`: when the current or final attempt was claimed, and when the job ended.
--- - `error`: the latest stored error, even if a later attempt succeeded.
+-- - `error`: the first line of the latest stored error, even if a later attempt succeeded.
 -- - `progress`: the value of `alkstore_set_progress`.
 -- - `result`, `result_error`: the values of `alkstore_set_result`, once that attempt has been acked.
 -- - `batch_state`, `total`, `remaining`, `succeeded`, `dead`, `cancelled`: for a parent, its row of `alkstore_batches`.
@@ -6796,9 +6875,10 @@ FROM __alkstore_child c WHERE c.outcome IS NOT 'lost';
 CREATE VIEW IF NOT EXISTS alkstore_status AS
 SELECT
   s.job_id, s.queue, s.state, s.attempts, s.created_at, s.run_at, s.started_at, s.ended_at,
-  coalesce(s.error, (
-    SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
-    WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS error,
+  (SELECT substr(latest, 1, instr(latest || char(10), char(10)) - 1) FROM (
+    SELECT coalesce(s.error, (
+      SELECT a.error FROM __alkstore_attempt a INDEXED BY __alkstore_attempt_job
+      WHERE a.job_id = s.job_id AND a.error IS NOT NULL ORDER BY a.attempt DESC LIMIT 1)) AS latest)) AS error,
   (SELECT r.progress FROM __alkstore_status r WHERE r.id = s.job_id) AS progress,
   (SELECT r.result FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result,
   (SELECT r.result_error FROM __alkstore_status r WHERE r.id = s.job_id AND r.state IS NOT NULL) AS result_error,
@@ -6812,7 +6892,7 @@ FROM (
   SELECT
     id AS job_id, +queue AS queue, iif(claim_expires_at >= (SELECT now FROM __alkstore_clock), 'running', 'waiting') AS state,
     attempts, created_at, run_at, claimed_at AS started_at, CAST(NULL AS INTEGER) AS ended_at, retry_error AS error
-  FROM __alkstore_job_2
+  FROM __alkstore_job_2 WHERE +id > 0  -- hides stand-ins (queue/stand_ins.sql)
   UNION ALL
   SELECT id, +queue, 'dead', attempts, created_at, run_at, claimed_at, died_at, last_error FROM __alkstore_dead_job
   UNION ALL
@@ -6850,7 +6930,7 @@ WHERE parent_queue IS NOT NULL;
 
 -- The __alkstore_jobs_by_* views list job IDs in the order of an index, so that the dashboard and the CLI can read one page of
 -- jobs without reading the rest. alkstore_jobs cannot do that, because its condition column is computed.
--- python/alkstore/ops/job_order.py explains how they are combined.
+-- python/alkstore/_ops/jobs/job_order.py explains how they are combined.
 --
 -- The views are private, but the Python package of the previous release reads them during a deploy.
 
@@ -6862,7 +6942,7 @@ FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_ready WHERE ready = 1;
 -- The due index, by (queue, due_at, job_id).
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_due AS
 SELECT queue, id AS job_id, priority, run_at, expires_at, claim_expires_at IS NOT NULL AS claimed, due_at
-FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0;
+FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE ready = 0 AND +id > 0;  -- hides stand-ins (queue/stand_ins.sql)
 
 -- By (queue, ready, expires_at, job_id).
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_expiry AS
@@ -6873,7 +6953,7 @@ FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_expires WHERE expires_at IS NO
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_serial_key AS
 SELECT k.queue, k.id AS job_id, k.serial_key, (SELECT j.ready = 2 FROM __alkstore_job_2 j WHERE j.id = k.id) AS blocked,
   iif(k.serial_key GLOB 'debounce=*', (SELECT j.expires_at FROM __alkstore_job_2 j WHERE j.id = k.id), NULL) AS expires_at
-FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL;
+FROM __alkstore_key k INDEXED BY __alkstore_key_serial WHERE k.serial_key IS NOT NULL AND +k.id > 0;
 
 -- Dead jobs, by (died_at, job_id) and by (queue, died_at, job_id). The conditions are those of the indexes.
 CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_death AS
@@ -7542,7 +7622,7 @@ WITH staff AS (
   GROUP BY queue),
 running AS (
   SELECT j.queue FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
-  WHERE j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now)
+  WHERE +j.id > 0 AND j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now)
 SELECT u.queue, l.concurrency, l.rate, l.per_s, 0 AS shared
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
 CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
@@ -7565,7 +7645,7 @@ WHERE l.held_by = 'concurrency'
 
 -- Lists the objects of this version that are missing from the database. alkstore_doctor and core/upgraded.sql read this view.
 -- Because the view itself may be missing, the Python package extracts the query from this file by regular expression
--- (engines/sqlite/installation.py).
+-- (_engines/sqlite/installation.py).
 CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
 FROM json_each(
@@ -7602,22 +7682,23 @@ FROM json_each(
   "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
   "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_pass", "__alkstore_claim_share",
   "__alkstore_claim_shares", "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock",
-  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delete_batch", "__alkstore_delete_key",
-  "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample", "__alkstore_discard",
-  "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined",
-  "__alkstore_doctor_failing", "__alkstore_doctor_history", "__alkstore_doctor_job_groups",
-  "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans", "__alkstore_doctor_schedules", "__alkstore_end_batch",
-  "__alkstore_end_child", "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after",
-  "__alkstore_erase_batch", "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings",
-  "__alkstore_erase_window", "__alkstore_fail_parent", "__alkstore_failed_batch", "__alkstore_find_turns",
-  "__alkstore_fire", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
+  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delay_start", "__alkstore_delete_batch",
+  "__alkstore_delete_key", "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample",
+  "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs",
+  "__alkstore_doctor_declined", "__alkstore_doctor_failing", "__alkstore_doctor_history",
+  "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans",
+  "__alkstore_doctor_schedules", "__alkstore_doctor_stand_ins", "__alkstore_end_batch", "__alkstore_end_child",
+  "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
+  "__alkstore_erase_job", "__alkstore_erase_setting", "__alkstore_erase_settings", "__alkstore_erase_window",
+  "__alkstore_fail_parent", "__alkstore_failed_batch", "__alkstore_find_turns", "__alkstore_fire",
+  "__alkstore_fire_if_retimed", "__alkstore_fire_latest", "__alkstore_fire_schedule", "__alkstore_forget_attempt",
   "__alkstore_forget_batch", "__alkstore_forget_child", "__alkstore_forget_event", "__alkstore_forget_status",
   "__alkstore_free_task_name", "__alkstore_held", "__alkstore_held_queues", "__alkstore_history_records",
   "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
   "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
-  "__alkstore_jobs_by_serial_key", "__alkstore_keep_status", "__alkstore_mark_batch", "__alkstore_merge_histograms",
-  "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing", "__alkstore_move",
-  "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
+  "__alkstore_jobs_by_serial_key", "__alkstore_jobs_by_stand_in", "__alkstore_keep_status", "__alkstore_mark_batch",
+  "__alkstore_merge_histograms", "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing",
+  "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
   "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
   "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
   "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
@@ -7630,30 +7711,30 @@ FROM json_each(
   "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
   "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
   "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_tell_stand_in",
-  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch",
-  "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants", "alkstore_activity",
-  "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch",
-  "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs",
-  "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop",
-  "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief",
-  "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce",
-  "alkstore_debounced", "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims",
-  "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events",
-  "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims", "alkstore_finished_job_details",
-  "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat", "alkstore_idempotency_keys",
-  "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules", "alkstore_limit_usage", "alkstore_limits",
-  "alkstore_live_job_details", "alkstore_locks", "alkstore_messages", "alkstore_next_due", "alkstore_notices",
-  "alkstore_notify", "alkstore_parents", "alkstore_pause", "alkstore_pause_schedule", "alkstore_payload_limit",
-  "alkstore_planned_runs", "alkstore_publish", "alkstore_purge_history", "alkstore_queue_settings",
-  "alkstore_queue_stats", "alkstore_queue_totals", "alkstore_recover_claims", "alkstore_release",
-  "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job", "alkstore_reschedule",
-  "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry", "alkstore_revive",
-  "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details", "alkstore_schedule_status",
-  "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history", "alkstore_set_limit",
-  "alkstore_set_payload", "alkstore_set_payload_limit", "alkstore_set_progress", "alkstore_set_result",
-  "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch", "alkstore_shared_limits",
-  "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired", "alkstore_swept",
-  "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
+  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed", "__alkstore_walk_batch", "alkstore_ack",
+  "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
+  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
+  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
+  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
+  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
+  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
+  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
+  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
+  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
+  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
+  "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+  "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
+  "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
+  "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
+  "alkstore_purge_history", "alkstore_queue_settings", "alkstore_queue_stats", "alkstore_queue_totals",
+  "alkstore_recover_claims", "alkstore_release", "alkstore_release_lock", "alkstore_renew_lock", "alkstore_replace_job",
+  "alkstore_reschedule", "alkstore_resign_schedules", "alkstore_resume", "alkstore_resume_schedule", "alkstore_retry",
+  "alkstore_revive", "alkstore_save_offset", "alkstore_schedule", "alkstore_schedule_details",
+  "alkstore_schedule_status", "alkstore_schedules", "alkstore_set_dead_notice", "alkstore_set_history",
+  "alkstore_set_limit", "alkstore_set_payload", "alkstore_set_payload_limit", "alkstore_set_progress",
+  "alkstore_set_result", "alkstore_set_schedule", "alkstore_set_shared_limit", "alkstore_settle_batch",
+  "alkstore_shared_limits", "alkstore_status", "alkstore_streams", "alkstore_subscribe", "alkstore_sweep_expired",
+  "alkstore_swept", "alkstore_task_activity", "alkstore_task_stats", "alkstore_tenant_stats", "alkstore_trigger_run",
   "alkstore_trigger_schedule", "alkstore_trim_stream", "alkstore_trimmed", "alkstore_unread", "alkstore_unschedule",
   "alkstore_unsubscribe", "alkstore_version", "alkstore_workers"],
 "trigger": ["__alkstore_ack_batch_call", "__alkstore_ack_call", "__alkstore_ack_with_results_call",
@@ -7687,21 +7768,21 @@ FROM json_each(
   "__alkstore_erase_setting_call", "__alkstore_erase_settings_call", "__alkstore_erase_tenant_call",
   "__alkstore_erase_window_call", "__alkstore_extend_calendar_call", "__alkstore_fail_call",
   "__alkstore_fail_parent_call", "__alkstore_find_claims_call", "__alkstore_find_turns_call", "__alkstore_fire_call",
-  "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call", "__alkstore_fire_schedules_call",
-  "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call", "__alkstore_forget_child_call",
-  "__alkstore_forget_event_call", "__alkstore_forget_status_call", "__alkstore_free_task_name_call",
-  "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete", "__alkstore_inherit_limit_call",
-  "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused", "__alkstore_jobs_insert_refused",
-  "__alkstore_jobs_update_refused", "__alkstore_keep_status_call", "__alkstore_key_dead", "__alkstore_key_gone",
-  "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related", "__alkstore_lead_schedules_call",
-  "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused", "__alkstore_limits_update_refused",
-  "__alkstore_live_job_details_delete_refused", "__alkstore_live_job_details_update_refused",
-  "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused", "__alkstore_locks_update_refused",
-  "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call",
-  "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call", "__alkstore_notify_call",
-  "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited", "__alkstore_offer_named",
-  "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call",
-  "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
+  "__alkstore_fire_if_retimed_call", "__alkstore_fire_latest_call", "__alkstore_fire_schedule_call",
+  "__alkstore_fire_schedules_call", "__alkstore_forget_attempt_call", "__alkstore_forget_batch_call",
+  "__alkstore_forget_child_call", "__alkstore_forget_event_call", "__alkstore_forget_status_call",
+  "__alkstore_free_task_name_call", "__alkstore_heartbeat_call", "__alkstore_idempotency_keys_delete",
+  "__alkstore_inherit_limit_call", "__alkstore_job_history_delete_refused", "__alkstore_jobs_delete_refused",
+  "__alkstore_jobs_insert_refused", "__alkstore_jobs_update_refused", "__alkstore_keep_status_call",
+  "__alkstore_key_dead", "__alkstore_key_gone", "__alkstore_key_new", "__alkstore_key_notice", "__alkstore_key_related",
+  "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
+  "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
+  "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
+  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
+  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
+  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
+  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
+  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
   "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call", "__alkstore_prune_locks_call",
   "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call",
   "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
@@ -7765,7 +7846,7 @@ FROM (
       WHEN claim_expires_at >= now THEN 'processing'
       ELSE 'lapsed'
     END AS condition
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NOT NULL
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE worker_id IS NOT NULL AND +id > 0  -- hides stand-ins (queue/stand_ins.sql)
   LIMIT -1)
 GROUP BY queue, condition, worker_id, silent
 UNION ALL
@@ -8096,7 +8177,9 @@ SELECT
 FROM (
   SELECT worker_id, now, count(*) AS n, max(claimed_at) AS claimed, ' FROM alkstore_jobs WHERE worker_id = %quoted;' AS jobs
   FROM __alkstore_clock CROSS JOIN __alkstore_job_2
-  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now GROUP BY 1)
+  WHERE (SELECT min(seen_at) FROM __alkstore_worker WHERE handlers >= 0) < now - 45 AND ready = 0 AND claim_expires_at >= now
+    AND +id > 0  -- hides stand-ins (queue/stand_ins.sql)
+  GROUP BY 1)
 JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
 WHERE since < now - 45
 UNION ALL
@@ -8265,6 +8348,24 @@ FROM __alkstore_key k
 WHERE serial_key IS NOT NULL AND queue IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE id = k.id)
 GROUP BY 3;
 
+-- The finding about stand-ins (queue/stand_ins.sql), for ../doctor.sql. It reports the oldest one of each queue. Workers that can stop
+-- a handler need about five seconds for that. A lapsed stand-in matters only if a job waits for its key, and nobody claims.
+--
+-- The final SELECT of doctor quotes only the subject, so an unusual worker ID is written in hexadecimal here.
+CREATE VIEW IF NOT EXISTS __alkstore_doctor_stand_ins AS
+SELECT 'notice', 'stopping job', queue, min(removed_at),
+  'since job ' || job_id || ' was removed: it keeps ' || coalesce('the serial key ' || serial_key, 'its slot') || ' until '
+    || iif(claim_expires_at < now, 'the next claim', worker_id || ' has stopped its handler'),
+  iif(claim_expires_at < now, '-- start a worker, or resume the queue',
+    'SELECT * FROM alkstore_workers;  -- if the handler has stopped or its worker is dead: INSERT INTO alkstore_end_claims(queue, worker_id, job_id) VALUES (%quoted, '
+    || iif(worker_id GLOB '*[^A-Za-z0-9_./:@=+-]*', 'CAST(' || quote(CAST(worker_id AS BLOB)) || ' AS TEXT)', quote(worker_id))
+    || ', ' || job_id || ');')
+FROM __alkstore_clock CROSS JOIN __alkstore_jobs_by_stand_in s
+WHERE removed_at < now - 10 AND (
+  claim_expires_at >= now
+  OR (SELECT max(id) FROM __alkstore_key INDEXED BY __alkstore_key_serial WHERE queue = s.queue AND serial_key = s.serial_key) > 0)
+GROUP BY substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1);
+
 -- alkstore_doctor: Lists the problems found in this installation, with root causes first and then by severity. It has no
 -- rows if there are no problems.
 --
@@ -8307,7 +8408,7 @@ found(severity, finding, subject, since, detail, remedy) AS (
   SELECT
     'critical', 'wrong clock', '__alkstore_clock', NULL,
     'a test clock is installed: it returns ' || datetime(now, 'unixepoch') || ', but the system time is ' || datetime(),
-    'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now) AS SELECT unixepoch(); COMMIT;'
+    'BEGIN IMMEDIATE; DROP VIEW __alkstore_clock; CREATE VIEW __alkstore_clock(now, rounded_up) AS SELECT unixepoch(), unixepoch() + 1; COMMIT;'
   FROM __alkstore_clock WHERE now <> unixepoch()
   UNION ALL
   SELECT 'critical', 'missing objects', kind, NULL, group_concat(name, ', '), '-- run the installer again:  alkstore install'
@@ -8321,13 +8422,14 @@ found(severity, finding, subject, since, detail, remedy) AS (
   UNION ALL SELECT * FROM __alkstore_doctor_orphans
   UNION ALL SELECT * FROM __alkstore_doctor_schedules
   UNION ALL SELECT * FROM __alkstore_doctor_clients
+  UNION ALL SELECT * FROM __alkstore_doctor_stand_ins
 ),
 marked AS MATERIALIZED (
   SELECT
     severity, finding, subject, since, detail,
     replace(remedy, '<sweep>', 'INSERT INTO alkstore_sweep_expired'
       || iif(subject GLOB '__alkstore_outbox_*', '(outbox) VALUES (substr(%quoted, 19));', '(queue) VALUES (%quoted);')) AS remedy,
-    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant')
+    iif(finding IN ('held by limit', 'paused', 'deadly job', 'long job', 'long batch', 'unfinished cancel', 'flooding tenant', 'stopping job')
       AND subject NOT GLOB '__alkstore_outbox_*', instr(subject, '/tenant='), 0) AS tenant_at
   FROM found
 ),
@@ -8697,6 +8799,7 @@ FROM (
   SELECT max(id) AS id FROM main.__alkstore_job_2 UNION ALL SELECT max(id) FROM main.__alkstore_dead_job
   UNION ALL SELECT max(job_id) FROM main.__alkstore_attempt UNION ALL SELECT max(id) FROM main.__alkstore_child
   UNION ALL SELECT max(id) FROM main.__alkstore_ended_batch UNION ALL SELECT max(id) FROM main.__alkstore_status
+  UNION ALL SELECT -min(id) FROM main.__alkstore_job_2  -- a stand-in (queue/stand_ins.sql)
   LIMIT -1)  -- keeps SQLite from copying the conditions below into each max(), which would then scan its table
 WHERE id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM main.sqlite_sequence WHERE name = 'alkstore_enqueue')
 GROUP BY NULL;
@@ -8717,7 +8820,7 @@ SELECT id FROM main.__alkstore_notice WHERE id > (SELECT 0 FROM sqlite_temp_sche
 
 -- The key of a lost job would block its serial_key forever.
 DELETE FROM main.__alkstore_key
-WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
+WHERE id > (SELECT -9223372036854775807 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND id NOT IN (SELECT id FROM main.__alkstore_job_2) AND id NOT IN (SELECT id FROM main.__alkstore_dead_job);
 
 -- No sweep would delete the progress of a lost job.

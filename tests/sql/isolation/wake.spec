@@ -1,6 +1,6 @@
 # [wake] An enqueue notifies at commit if a session had requested wake-ups when the enqueue checked, whatever other sessions do.
 # An enqueue that checked earlier is silent, so a new listener watches for its transaction
-# (python/alkstore/engines/postgres/notifier.py).
+# (python/alkstore/_engines/postgres/notifier.py).
 
 setup { CALL reset(); }
 

@@ -10,9 +10,9 @@ import pytest
 
 from alkstore._engines.installers import installer
 from tests.harness.releases import ROOT, read_file
-from tests.lint.citus import MOVED
 from tests.python.helpers.sample_calls import BEFORE, SAMPLES
 from tests.python.sql.citus_cluster import CITUS_URL, execute, open_cluster
+from tools.lint.citus import MOVED
 
 pytestmark = pytest.mark.slow
 
