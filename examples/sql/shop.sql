@@ -53,13 +53,16 @@ BEGIN
     ELSE
       o.status := 'needs approval';
       PERFORM alkstore.enqueue(
-        queue, json_build_object('task', 'time out', 'order', o.id), unique_key => 'approve ' || o.id, delay_s => 86400);
+        queue, json_build_object('task', 'decide', 'order', o.id, 'approved', false),
+        unique_key => 'approve ' || o.id, delay_s => 86400);
     END IF;
-  WHEN 'confirm' THEN
-    o.status := 'confirmed';
-  WHEN 'time out' THEN
-    UPDATE shop.stock SET quantity = quantity + o.quantity WHERE item = o.item;
-    o.status := 'timed out';
+  WHEN 'decide' THEN
+    IF (payload ->> 'approved')::boolean THEN
+      o.status := 'confirmed';
+    ELSE
+      UPDATE shop.stock SET quantity = quantity + o.quantity WHERE item = o.item;
+      o.status := 'timed out';
+    END IF;
   ELSE
     RAISE 'unknown task: %', payload ->> 'task';
   END CASE;
@@ -71,7 +74,8 @@ CREATE FUNCTION shop.approve(order_id bigint) RETURNS boolean
 LANGUAGE sql SECURITY DEFINER SET search_path = ''
 AS $$
   SELECT alkstore.replace_job(
-    'orders/tenant=' || customer_id, 'approve ' || id, json_build_object('task', 'confirm', 'order', id), delay_s => 0)
+    'orders/tenant=' || customer_id, 'approve ' || id,
+    json_build_object('task', 'decide', 'order', id, 'approved', true), delay_s => 0)
   FROM shop.orders WHERE id = order_id
 $$;
 REVOKE EXECUTE ON FUNCTION shop.approve FROM PUBLIC;
