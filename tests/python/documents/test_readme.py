@@ -9,10 +9,12 @@ Code blocks are checked by their language:
 
 from __future__ import annotations
 
+import ast
 import importlib.util
 import re
 import shlex
 import tomllib
+from collections.abc import Iterable
 from pathlib import Path
 
 import pytest
@@ -33,6 +35,7 @@ from tests.python.helpers.manual import (
     sessions,
 )
 from tests.python.helpers.manual import checkout as checkout
+from tools.lint.layers import BINDING
 
 pytestmark = pytest.mark.slow
 
@@ -92,6 +95,30 @@ def test_the_readme_example_runs_a_task(
 def test_the_readmes_binding_example_acks_its_job(target, store):
     run_python(blocks(README, "python")[0], target)
     assert store.queue("receipts").next_due() is None
+
+
+def lines_of_code(files: Iterable[Path]) -> int:
+    """Count the lines that are not blank, comments or docstrings."""
+    total = 0
+    for file in files:
+        source = file.read_text(encoding="utf-8")
+        rows = source.splitlines()
+        for node in ast.walk(ast.parse(source)):
+            if isinstance(node, ast.Expr) and isinstance(node.value, ast.Constant):
+                for number in range(node.lineno - 1, node.end_lineno or node.lineno):
+                    rows[number] = ""
+        total += sum(row.strip()[:1] not in ("", "#") for row in rows)
+    return total
+
+
+def test_the_readme_gives_the_size_of_the_binding() -> None:
+    package = ROOT / "python/alkstore"
+    files = set(package.rglob("*.py"))
+    binding = {f for f in files if f.relative_to(package).with_suffix("").parts[0] in BINDING}
+    top = {file for file in binding if file.parent == package}
+    stated = re.findall(r"([\d,]+) (?:lines of|more for) ", README)
+    sizes = [lines_of_code(part) for part in (top, binding - top, files - binding)]
+    assert [int(size.replace(",", "")) for size in stated] == pytest.approx(sizes, rel=0.1)
 
 
 def test_the_installed_extras_exist(page: str) -> None:
