@@ -29,9 +29,12 @@ END $$;
 
 -- Raises AK003 unless `owner` is NULL. Returns NULL, which is the result of a duplicate.
 CREATE OR REPLACE FUNCTION alkstore._refuse_other_task(owner text) RETURNS bigint
-LANGUAGE plpgsql STABLE STRICT
+LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
+  IF owner IS NULL THEN
+    RETURN NULL;
+  END IF;
   RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key'
     USING ERRCODE = 'AK003', HINT = format('The key belongs to %L.', left(owner, 255));
 END $$;

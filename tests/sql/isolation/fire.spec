@@ -40,7 +40,7 @@ permutation due begin fire unset2 rollback fire2 jobs left
 permutation due begin fire again2 commit fire2 jobs left
 permutation due begin fire again2 rollback fire2 jobs left
 
-# A schedule does not fire while it is being removed or changed.
+# A schedule does not fire while it is being removed or changed. A change of its timing enqueues the due run itself.
 permutation due begin unset fire2 commit fire2 jobs left
 permutation due begin unset fire2 rollback fire2 jobs left
 permutation due begin anew fire2 commit fire2 jobs left
