@@ -46,7 +46,7 @@ def test_a_burst_of_changes_runs_one_job(page: ModuleType, store: Store, target:
     clock = Clock(target)
     at_once(page.change, [(7, f"text {number}") for number in range(24)])
     page.change(7, "last")
-    clock.advance(30)
+    clock.advance(29)
     assert claim(store, "index") == []
     clock.advance(1)
     assert claim(store, "index") == [[7, "last"]]

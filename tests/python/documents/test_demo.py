@@ -130,7 +130,7 @@ def test_ctrl_c_prints_one_line_and_cleans_up(
     ("url", "reason"),
     [
         ("postgresql://127.0.0.1:1/nothing", "demo: cannot use the PostgreSQL database: "),
-        ("ftp://nothing", "demo: invalid_option: the database target has the unsupported scheme "),
+        ("ftp://nothing", "demo: invalid_option: the database target is not a file name or a URL"),
     ],
 )
 def test_an_unusable_database_is_reported_in_one_line(
