@@ -23,6 +23,9 @@ def test_work_that_failed_or_never_ran_is_not_acked(run_node, webhooks):
     cases = {
         '[sleep(50).then(() => console.log("slow")), Promise.reject(new Error("b"))]': "Error: b",
         '[[sleep(1).then(() => new Fail("nested"))]]': "nested",
+        'new Set([sleep(1).then(() => new Fail("in a set"))])': "in a set",
+        'new Map([[1, sleep(1).then(() => new Fail("in a map"))]])': "in a map",
+        '({ sent: sleep(1).then(() => new Fail("in an object")) })': "in an object",
         "(function* () {})()": "TypeError: the handler returned a generator",
         "(async function* () {})()": "TypeError: the handler returned a generator",
         'new Fail("returned")': "returned",
@@ -32,7 +35,13 @@ def test_work_that_failed_or_never_ran_is_not_acked(run_node, webhooks):
     }
     failing = webhooks.enqueue_batch(range(len(cases)))
     snoozed, done = webhooks.enqueue_batch([len(cases), len(cases) + 1])
-    results = [*cases, "new Snooze(60)", "{ const a = [1, sleep(1)]; a.push(a); return a; }"]
+    harmless = """{
+        const client = new (class { closed = new Promise(() => {}); })();
+        const a = [1, sleep(1), { get x() { throw 1; } }, client];
+        a.push(a);
+        return a;
+    }"""
+    results = [*cases, "new Snooze(60)", harmless]
     handlers = ", ".join(f"(job) => {result}" for result in results)
     code = f"await drain((job) => [{handlers}][job.payload](job));"
     assert run_node(code)[0] == "slow\n"
