@@ -1,31 +1,31 @@
 """Compares the npm package with graphile-worker and pg-boss: backlog, lone jobs and idle worker.
 
     python -m bench nodejs            # three minutes
-    python -m bench nodejs --quick    # a smoke test
+    python -m bench nodejs --quick    # a smoke test, which changes no page
 
 It installs the peers into build/peers, and needs Linux and an idle machine. A ratio divides the
 package's figure by the peer's in the same round. CPU time is that of the worker and the server.
+It writes its table into docs/performance.md.
 """
 
 from __future__ import annotations
 
 import sys
 import time
-from collections.abc import Callable, Iterator
-from contextlib import contextmanager
+from collections.abc import Callable
 from functools import partial
 
 from bench.comparison import installation
 from bench.comparison.arrivals import times
-from bench.comparison.contestant import WORKER_TIMEOUT_S, wait_for
+from bench.comparison.backlog import CURRENT, Backlog
 from bench.comparison.program import Program
 from bench.harness import options, report
 from bench.harness.databases import SETTINGS, Postgres
 from bench.harness.rounds import Figures, interleave, ratio
-from bench.peers import ALKSTORE_NODE, PEERS, Peer
+from bench.peers import ALKSTORE_NODE, Peer, named
 from tests.harness.server import Server
 
-GRAPHILE, PG_BOSS = (next(p for p in PEERS if p.name == n) for n in ("graphile-worker", "pg-boss"))
+GRAPHILE, PG_BOSS = named("graphile-worker"), named("pg-boss")
 HANDLERS = 10
 BACKLOG = 60_000
 LONE_RATE = 20  # jobs per second
@@ -43,44 +43,25 @@ RATE_PEERS = {
 class Runner:
     def __init__(self, database: Postgres, scale: float) -> None:
         self._database, self._scale = database, scale
-        self._jobs = round(BACKLOG * scale)
-        for peer in (ALKSTORE_NODE, GRAPHILE, PG_BOSS):
-            empty, full = f"{peer.package}-empty", f"{peer.package}-full"
-            database.create(empty)
-            with Program(peer, database.url(empty)) as program:
-                program.request("install")
-            database.create(full, empty)
-            with Program(peer, database.url(full)) as program:
-                program.request("connect")
-                program.request("fill", self._jobs)
-            database.vacuum(full)
-
-    @contextmanager
-    def _worker(self, case: Case, template: str) -> Iterator[Program]:
-        peer, workload = case
-        self._database.create("current", f"{peer.package}-{template}")
-        with Program(peer, self._database.url("current"), workload) as worker:
-            worker.request("work")
-            yield worker
+        peers = (ALKSTORE_NODE, GRAPHILE, PG_BOSS)
+        self._backlogs = {peer: Backlog(peer, database, BACKLOG) for peer in peers}
 
     def rate(self, case: Case) -> float:
         """Return the jobs per second in a backlog."""
-        with self._worker(case, "full") as worker:
-            wait_for([worker], 1, WORKER_TIMEOUT_S)
-            started_at, first = wait_for([worker], self._jobs * 0.1, 1)
-            ended_at, last = wait_for([worker], self._jobs * 0.95, 2 * self._scale)
-        return (last - first) / (ended_at - started_at)
+        peer, workload = case
+        return self._backlogs[peer].rate(workload, 2 * self._scale)
 
     def cpu(self, case: Case) -> tuple[float, float]:
         """Return the CPU microseconds of a lone job with its enqueue, and of an idle second."""
-        with self._worker(case, "empty") as worker:
+        peer, workload = case
+        with self._backlogs[peer].worker(workload, has_jobs=False) as worker:
 
             def cpu_us(action: Callable[[], object]) -> float:
                 before_s = worker.cpu_s() + self._database.cpu_s()
                 action()
                 return 1e6 * (worker.cpu_s() + self._database.cpu_s() - before_s)
 
-            with Program(case[0], self._database.url("current"), case[1]) as producer:
+            with Program(peer, self._database.url(CURRENT), workload) as producer:
                 producer.request("connect")
                 # Single jobs warm up the JIT compiler.
                 producer.request("enqueue_at", times(100, time.monotonic(), 2 * self._scale), [])
@@ -101,7 +82,8 @@ def main() -> None:
     versions = [f"{peer.name} {installation.install(peer)}" for peer in (GRAPHILE, PG_BOSS)]
     installation.copy_node_package()
     with Server(durable=True, settings=SETTINGS) as server:
-        runner = Runner(Postgres(server), 0.3 if args.quick else 1)
+        database = Postgres(server)
+        runner = Runner(database, 0.3 if args.quick else 1)
         rates = interleave([OURS, *RATE_PEERS.values()], runner.rate, rounds)
         costs = interleave([OURS, DEFAULT], runner.cpu, rounds)
     pairs = {f"Jobs/s: {title}": (rates[OURS], rates[case]) for title, case in RATE_PEERS.items()}
@@ -110,6 +92,8 @@ def main() -> None:
         pairs[f"CPU µs {title}: graphile-worker, default"] = (ours, theirs)
     rows = [(title, Figures(a), Figures(b), ratio(a, b)) for title, (a, b) in pairs.items()]
     table = report.table(("", "alkstore", "Peer", "Ratio"), rows)
-    text = f"{table}\n\n{report.RELEASE}, {', '.join(versions)}; {installation.conditions()}."
-    report.save("nodejs.md", text + "\n")
+    software = ", ".join([database.title, report.RELEASE, *versions])
+    conditions = f"{installation.conditions()}, {software}"
+    text = f"{table}\n\nMedians and ranges of {rounds} rounds; {conditions}."
+    report.publish("nodejs", text, to_page=not args.quick, page=report.SUMMARY)
     print(text)

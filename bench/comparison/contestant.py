@@ -65,6 +65,14 @@ def wait_for(workers: list[Program], jobs: float, at_most_s: float) -> tuple[flo
         time.sleep(0.02)
 
 
+def execute_on_jobs(peer: Peer, database: Database, name: str, sql: str, rows: int = 0) -> None:
+    """Run one of the statements above on the peer's table."""
+    with database.connect(name) as connection:
+        found = connection.execute(database.COLUMNS.format(peer.table)).fetchall()
+        columns = ", ".join(f'"{column}"' for (column,) in found)
+        connection.execute(sql.format(table=peer.table, columns=columns, rows=rows))
+
+
 class Contestant:
     """A peer with its template databases, which are filled once and copied for each exercise."""
 
@@ -139,19 +147,12 @@ class Contestant:
 
     def _add_jobs(self, name: str, jobs: int) -> None:
         if self.peer.table:
-            self._execute(name, DUPLICATE_JOB, jobs)
+            execute_on_jobs(self.peer, self._database, name, DUPLICATE_JOB, jobs)
         else:
             with self._program(name) as program:
                 program.request("connect")
                 program.request("fill", jobs, timeout_s=FILL_TIMEOUT_S)
         self._database.vacuum(name)
-
-    def _execute(self, name: str, sql: str, rows: int = 0) -> None:
-        table = self.peer.table
-        with self._database.connect(name) as connection:
-            found = connection.execute(self._database.COLUMNS.format(table)).fetchall()
-            columns = ", ".join(f'"{column}"' for (column,) in found)
-            connection.execute(sql.format(table=table, columns=columns, rows=rows))
 
     def _work(self, name: str, workload: str = "plain", processes: int = 1, skip: int = 0) -> Work:
         """Measure workers after they have run `skip` jobs."""
@@ -268,7 +269,7 @@ class Contestant:
             holder.execute("BEGIN ISOLATION LEVEL REPEATABLE READ")
             holder.execute("SELECT 1")
             if self.peer.table:
-                self._execute(name, REPLACE_JOBS)
+                execute_on_jobs(self.peer, self._database, name, REPLACE_JOBS)
                 self._database.vacuum(name)
                 yield metrics.SNAPSHOT, self._work(name).rate
             else:  # the peer's own worker has to create the dead rows, for up to ten seconds

@@ -38,7 +38,7 @@ def summary(engines: dict[str, Results]) -> str:
 
 def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     parts = [
-        f"{conditions()}.\n{CELLS}",
+        f"{conditions()}, {RELEASE}.\n{CELLS}",
         "![Bar charts of the tables below](performance.svg)",
     ]
     for title, results in engines.items():

@@ -1,6 +1,7 @@
 """The queues that are compared. Each has a program in this folder, which `protocol.py` describes.
 
 Each is configured for speed as its documentation advises, and claims 100 jobs at once if it can.
+The workloads "defaults" and "defaults-…" turn that off.
 """
 
 from __future__ import annotations
@@ -59,7 +60,7 @@ TASKS = {
     "program": "alkstore_tasks.py",
     "large_backlog": False,
 }
-# Only `python -m bench nodejs` measures it.
+# Only `python -m bench nodejs` and `python -m bench defaults` measure it.
 ALKSTORE_NODE = ALKSTORE._replace(
     name="alkstore Node.js",
     program="alkstore.js",
@@ -194,3 +195,7 @@ PEERS = [
     ),
     *(peer._replace(engine="SQLite") for peer in DJANGO_BACKENDS),
 ]
+
+
+def named(name: str, engine: str = "PostgreSQL") -> Peer:
+    return next(peer for peer in PEERS if (peer.name, peer.engine) == (name, engine))

@@ -25,7 +25,7 @@ serve({
       if (seconds) return sleep(seconds);
     };
     const waiting = (job) => sleep(WAIT_S).then(() => task(job));
-    const concurrency = HANDLERS || (DEFAULTS ? 1 : 10);
+    const concurrency = HANDLERS || (DEFAULTS ? undefined : 10);
     for (const queue of QUEUES) work(url, queue, WAIT_S ? waiting : task, { concurrency, logger, handleSignals: false });
   },
 });

@@ -22,7 +22,7 @@ def create_huey(url, handle=None):
         storage = {"storage_class": PostgresStorage, "dsn": url}
     else:
         storage = {"storage_class": NormalSqliteStorage, "filename": url, "timeout": 30}
-    queue = huey.Huey("q", results=False, **storage)
+    queue = huey.Huey("q", results=DEFAULTS, **storage)
 
     def job(at):
         if WAIT_S:
@@ -35,7 +35,7 @@ def create_huey(url, handle=None):
             time.sleep(seconds)
 
     declare = queue.task(name="job", retries=1, retry_delay=RETRY_DELAY_S)
-    return queue, declare(timed if DEFAULTS else job)
+    return queue, declare(timed if DEFAULTS and not WAIT_S else job)
 
 
 def producer(url, _queue):

@@ -1,9 +1,9 @@
 // pg-boss with NOTIFY. It fetches batches of 100 without a pause while they are full.
 const { PgBoss } = require("pg-boss");
-const { HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
+const { DEFAULTS, HANDLERS, QUEUES, WAIT_S, serve, sleep } = require("./protocol.js");
 
 async function start(url) {
-  const boss = new PgBoss({ connectionString: url, useListenNotify: true });
+  const boss = new PgBoss(DEFAULTS ? url : { connectionString: url, useListenNotify: true });
   boss.on("error", console.error);
   return boss.start();
 }
@@ -11,7 +11,7 @@ async function start(url) {
 serve({
   install: async (url) => {
     const boss = await start(url);
-    for (const queue of QUEUES) await boss.createQueue(queue, { notify: true, retryDelay: 3600 });
+    for (const queue of QUEUES) await boss.createQueue(queue, DEFAULTS ? {} : { notify: true, retryDelay: 3600 });
   },
   producer: async (url, queue) => {
     const boss = await start(url);
@@ -22,7 +22,7 @@ serve({
   },
   work: async (url, handle) => {
     const boss = await start(url);
-    const options = { batchSize: HANDLERS || 100, burstWhenBatchFull: true };
+    const options = DEFAULTS ? {} : { batchSize: HANDLERS || 100, burstWhenBatchFull: true };
     for (const queue of QUEUES) {
       await boss.work(queue, options, async (jobs) => {
         if (WAIT_S) await sleep(WAIT_S); // all jobs of the batch wait at the same time

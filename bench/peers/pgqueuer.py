@@ -24,7 +24,8 @@ async def driver(url):
 async def install(url):
     queries = Queries(await driver(url))
     await queries.install()
-    await queries.optimize_autovacuum()
+    if not DEFAULTS:
+        await queries.optimize_autovacuum()
 
 
 async def producer(url, queue):
@@ -58,8 +59,9 @@ async def work(url, handle):
     delay = timedelta(seconds=RETRY_DELAY_S)
     retrying = partial(DatabaseRetryEntrypointExecutor, initial_delay=delay, max_delay=delay)
     executor = retrying if WORKLOAD == "retries" else None  # the default one never retries
+    handler = timed if DEFAULTS and not WAIT_S else job
     for queue in QUEUES:
-        worker.entrypoint(queue, executor_factory=executor)(timed if DEFAULTS else job)
+        worker.entrypoint(queue, executor_factory=executor)(handler)
     if DEFAULTS and not HANDLERS:
         await worker.run()
     else:  # a limit on the running jobs must be at least twice the batch size

@@ -4,11 +4,12 @@ import asyncio
 
 import procrastinate
 
-from .protocol import HANDLERS, RETRY_DELAY_S, WAIT_S, serve
+from .protocol import DEFAULTS, HANDLERS, RETRY_DELAY_S, WAIT_S, serve
 
 
 async def open_app(url):
-    app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url, max_size=12))
+    pool = {} if DEFAULTS else {"max_size": 12}
+    app = procrastinate.App(connector=procrastinate.PsycopgConnector(conninfo=url, **pool))
     await app.open_async()
     return app
 
@@ -34,9 +35,8 @@ async def work(url, handle):
             await asyncio.sleep(WAIT_S)
         handle(at)
 
-    await app.run_worker_async(
-        concurrency=HANDLERS or 100, delete_jobs="successful", install_signal_handlers=False
-    )
+    options = {} if DEFAULTS else {"concurrency": HANDLERS or 100, "delete_jobs": "successful"}
+    await app.run_worker_async(install_signal_handlers=False, **options)
 
 
 serve(install, producer, work)

@@ -5,7 +5,7 @@ const { setTimeout } = require("node:timers/promises");
 const [URL, WORKLOAD] = process.argv.slice(2);
 const QUEUES = WORKLOAD === "queues" ? Array.from({ length: 20 }, (_, n) => `q${n}`) : ["q"];
 const BATCH = 100;
-const WAITS = { waiting: [0.05, 50], short: [0.005, 10], threads: [0.005, 10] };
+const WAITS = { waiting: [0.05, 50], short: [0.005, 10], threads: [0.005, 10], "defaults-short": [0.005, 0] };
 const [WAIT_S, HANDLERS] = WAITS[WORKLOAD] ?? [0, Number(WORKLOAD.split("-")[1] ?? 0)];
 const DEFAULTS = WORKLOAD.startsWith("defaults");
 const now = () => Number(process.hrtime.bigint()) / 1e9; // the clock of Python's time.monotonic()

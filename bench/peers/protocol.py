@@ -18,6 +18,9 @@ those and four handlers. These two set `DEFAULTS`: a payload can then also have 
 `seconds`, and the handler calls `handle(at, number)` before it sleeps that long. For such jobs, the
 producer returns a third function, each(payloads), which uses a bulk enqueue if the peer has one.
 
+The peers of `defaults.py` support "defaults" without such payloads, and "defaults-short", in which
+a worker with default options waits in each job.
+
 `protocol.js` is the equivalent for Node.js.
 """
 
@@ -46,8 +49,13 @@ QUEUES = [f"q{number}" for number in range(20)] if WORKLOAD == "queues" else ["q
 BATCH = 100
 PAYLOAD = {"at": 0}
 RETRY_DELAY_S = 3600
-WAITS = {"waiting": (latency.JOB_S, latency.HANDLERS), "short": (0.005, 10), "threads": (0.005, 10)}
-WAIT_S, HANDLERS = WAITS.get(WORKLOAD, (0, int(WORKLOAD.partition("-")[2] or 0)))
+WAITS = {
+    "waiting": (latency.JOB_S, latency.HANDLERS),
+    "short": (0.005, 10),
+    "threads": (0.005, 10),
+    "defaults-short": (0.005, 0),
+}
+WAIT_S, HANDLERS = WAITS.get(WORKLOAD) or (0, int(WORKLOAD.partition("-")[2] or 0))
 DEFAULTS = WORKLOAD.startswith("defaults")
 
 
