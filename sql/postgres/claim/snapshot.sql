@@ -34,8 +34,9 @@ AS $$
 DECLARE
   answers refcursor := snapshot;  -- the linters cannot parse a FETCH from an argument
 BEGIN
-  PERFORM set_config('alkstore._picked', ids::text, true);
-  FETCH answers INTO visible;
+  IF set_config('alkstore._picked', ids::text, true) IS NOT NULL THEN  -- a condition is cheaper than PERFORM
+    FETCH answers INTO visible;
+  END IF;
 END $$;
 
 -- The function is STABLE, so it reads in the snapshot of the query that calls it.
