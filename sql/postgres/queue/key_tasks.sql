@@ -35,6 +35,6 @@ BEGIN
   IF owner IS NULL THEN
     RETURN NULL;
   END IF;
-  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key'
+  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task'
     USING ERRCODE = 'AK003', HINT = format('The key belongs to %L.', left(owner, 255));
 END $$;
