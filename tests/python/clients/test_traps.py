@@ -24,14 +24,17 @@ async function until(condition) {
 }
 """
 # Notifications arrive in commit order, so a marker shows that no wake-up is still pending.
+# It goes to both of the queue's channels.
 WAKES = """
 const sql = postgres(url, { max: 1, max_lifetime: 0.2 });
+const [{ secret }] = await sql`SELECT secret, alkstore.mute('webhooks')
+  FROM alkstore.wake_channel('webhooks') AS secret`;
 const heard = [];
 const wake = (message) => heard.push(message?.payload ?? message);
 async function enqueueWakes() {
   heard.length = 0;
   await sql`SELECT alkstore.enqueue('webhooks', '{}')`;
-  await sql.notify("webhooks", "marker");
+  for (const name of [secret, "webhooks"]) await sql.notify(name, "marker");
   await until(() => heard.includes("marker"));
   return heard.includes("");
 }
