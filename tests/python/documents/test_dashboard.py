@@ -11,16 +11,17 @@ from typing import Any
 
 import httpx2
 import pytest
-from starlette.middleware.sessions import SessionMiddleware
+from fastapi import FastAPI, Request, Response
 
 import alkstore
+import alkstore.web
 from tests.python.helpers.html import SAME_ORIGIN_HEADERS, Page, client
 from tests.python.helpers.manual import BLOCK, ROOT, URL
 
 pytestmark = pytest.mark.slow
 
 PAGE = (ROOT / "docs/operations/dashboard.md").read_text(encoding="utf-8")
-FASTAPI, FLASK, OWN_LOGIN, DJANGO = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
+FASTAPI, FLASK, DJANGO = (text for kind, text in BLOCK.findall(PAGE) if kind == "python")
 PASSWORD = "pässword"
 both_frameworks = pytest.mark.parametrize("example", [FASTAPI, FLASK], ids=["fastapi", "flask"])
 
@@ -150,12 +151,17 @@ def test_an_empty_password_is_refused(mount: Mount, example: str) -> None:
         mount(example, password="")
 
 
-def test_the_login_can_come_from_the_session_of_the_site(mount: Mount) -> None:
-    log_in = "def log_in(request: Request): request.session['is_admin'] = True"
-    names = mount(f"{OWN_LOGIN}@site.get('/login')\n{log_in}")
-    names["site"].add_middleware(SessionMiddleware, secret_key=PASSWORD)
-    statuses = [names["browser"].get(path).status_code for path in ("/jobs/", "/login", "/jobs/")]
-    assert statuses == [403, 200, 200]
+def test_the_login_can_come_from_the_middleware_of_the_site(sqlite_path: Path) -> None:
+    alkstore.install(sqlite_path)
+    site = FastAPI()
+    site.mount("/jobs", alkstore.web.app(sqlite_path, behind_login=True))
+
+    @site.middleware("http")
+    async def require_login(request: Request, call_next: Any) -> Any:
+        return await call_next(request) if "user" in request.headers else Response(None, 403)
+
+    answers = (client(site).get("/jobs/", headers=headers) for headers in ({}, {"user": "ada"}))
+    assert [answer.status_code for answer in answers] == [403, 200]
 
 
 def test_the_dashboard_mounts_in_django_behind_the_admin_login(sqlite_path: Path) -> None:
