@@ -45,7 +45,7 @@ def served(target: str, *options: str) -> Iterator[str]:
 
 @contextmanager
 def served_by_django(target: str) -> Iterator[str]:
-    """Run a Django site on a SQLite file, and yield a link that logs in and opens the dashboard."""
+    """Run a Django site, and yield a link that logs in and opens the dashboard."""
     with _first_line(str(Path(__file__).with_name("django_site.py")), target) as link:
         yield link
 

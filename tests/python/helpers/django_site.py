@@ -1,6 +1,7 @@
 """A Django site with the dashboard at /ops/jobs/. It prints a link that logs a superuser in."""
 
 import sys
+from urllib.parse import urlsplit
 
 import django
 from django.conf import settings
@@ -20,13 +21,21 @@ def log_in(request):
     return redirect("/ops/jobs/")
 
 
-def main(database):
+def database_settings(target):
+    if not target.startswith("postgresql:"):
+        return {"ENGINE": "django.db.backends.sqlite3", "NAME": target}
+    url = urlsplit(target)
+    server = {"HOST": url.hostname, "PORT": url.port, "USER": url.username}
+    return {"ENGINE": "django.db.backends.postgresql", "NAME": url.path[1:], **server}
+
+
+def main(target):
     contrib = ("admin", "auth", "contenttypes", "sessions")
     settings.configure(
         SECRET_KEY="secret",
         ROOT_URLCONF=__name__,
         ALLOWED_HOSTS=["127.0.0.1"],
-        DATABASES={"default": {"ENGINE": "django.db.backends.sqlite3", "NAME": database}},
+        DATABASES={"default": database_settings(target)},
         INSTALLED_APPS=["alkstore.django", *(f"django.contrib.{name}" for name in contrib)],
         MIDDLEWARE=[
             "django.contrib.sessions.middleware.SessionMiddleware",

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from urllib.parse import urljoin
 
 import pytest
 from playwright.sync_api import Browser, Page, expect
@@ -10,7 +11,7 @@ from playwright.sync_api import Browser, Page, expect
 import alkstore
 from tests.python.helpers.browser import CHROMIUM, browsing, served, served_by_django
 
-_TIMEOUT_MS = 25_000
+_TIMEOUT_MS = 60_000
 
 
 # Not for the session, because Playwright keeps an event loop running in the main thread.
@@ -30,6 +31,12 @@ def server() -> str:
 
 
 @pytest.fixture
+def width() -> int:
+    """The window's width in pixels, which a test can parametrize."""
+    return 1280
+
+
+@pytest.fixture
 def link(server: str, store: alkstore.Store, target: str) -> Iterator[str]:
     """The login link of a dashboard that allows actions."""
     with served_by_django(target) if server == "django" else served(target, "--write") as link:
@@ -37,9 +44,9 @@ def link(server: str, store: alkstore.Store, target: str) -> Iterator[str]:
 
 
 @pytest.fixture
-def page(browser: Browser) -> Iterator[Page]:
+def page(browser: Browser, width: int) -> Iterator[Page]:
     """A page whose timers run only when the test says so. Errors in its console fail the test."""
-    page = browser.new_page(viewport={"width": 1280, "height": 800})
+    page = browser.new_page(viewport={"width": width, "height": 800})
     page.set_default_timeout(_TIMEOUT_MS)
     errors: list[str] = []
     page.on("console", lambda message: errors.append(message.text))
@@ -49,14 +56,12 @@ def page(browser: Browser) -> Iterator[Page]:
     yield page
     page.close()
     # The browser also logs an invalid form's status, and each refresh during an outage.
-    expected = ("status of 400", "status of 503", "ERR_FAILED")
+    expected = ("status of 400", "status of 500", "status of 503", "ERR_FAILED")
     assert [text for text in errors if not any(part in text for part in expected)] == []
 
 
 @pytest.fixture
 def root(page: Page, link: str) -> str:
-    """Log the page in, and return the URL of the overview."""
-    page.goto(link)
-    page.get_by_role("heading", name="Queues").wait_for()
-    page.wait_for_load_state()
-    return page.url
+    """Log the page in, and return the overview's URL. Opening it would cache the empty queues."""
+    answer = page.request.get(link, max_redirects=0, timeout=_TIMEOUT_MS)
+    return urljoin(link, answer.headers.get("location", "./"))

@@ -8,7 +8,8 @@ let isRefreshing = false;
 
 function showStale(reason) {
   const time = refreshedAt.toISOString().slice(11, 19);
-  const text = reason && `This page is out of date. It was last refreshed at ${time} UTC. ${reason}`;
+  const sentence = reason.charAt(0).toUpperCase() + reason.slice(1);
+  const text = reason && `This page is out of date. It was last refreshed at ${time} UTC. ${sentence}`;
   const notice = document.getElementById("refresh-error");
   if (notice.textContent !== text) notice.textContent = text;
 }
