@@ -50,6 +50,7 @@ def capture_overview_and_jobs() -> None:
                 page.emulate_media(color_scheme=scheme)
                 page.screenshot(path=ROOT / "docs" / name, full_page=True)
             page.emulate_media(color_scheme="light")
+            page.set_viewport_size({"width": 1140, "height": 870})
             page.goto(f"{page.url}jobs?condition=dead&error=Timeout")
             for box in page.get_by_role("checkbox").all()[1:3]:
                 box.check()
