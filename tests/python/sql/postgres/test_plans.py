@@ -29,8 +29,9 @@ def test_a_claim_costs_the_same_at_a_thousand_and_a_million_jobs(session: Sessio
     session.empty()  # the statistics still describe the full table
     session.store(READY, 1_000)
     believed_full = session.cost(CLAIM)
-    assert believed_empty <= 1.2 * thousand
-    assert known_full <= 1.2 * thousand
+    # The larger indexes have one more level, which costs a page in each of the claim's descents.
+    assert believed_empty <= thousand + 4
+    assert known_full <= thousand + 4
     assert believed_full <= 1.2 * thousand
 
 
