@@ -16,7 +16,7 @@ BUILD = ROOT / "build" / "site"
 PAGES = BUILD / "pages"
 INSTALLERS = "docs/install"
 
-FOLDERS = ("bench", "examples", "python", "sql", "tests")
+FOLDERS = ("bench", "examples", "node", "python", "sql", "tests")
 # A user's search leaves out the pages for implementers, which would bury the guides.
 UNSEARCHED = ("CONTRIBUTING", "docs/contract", "docs/development", "python/", "sql/", "tests/")
 NO_SEARCH = "---\nsearch:\n  exclude: true\n---\n"
