@@ -3,6 +3,7 @@
 import sqlite3
 from contextlib import closing
 
+import psycopg
 import pytest
 
 import alkstore
@@ -14,9 +15,9 @@ from tests.python.helpers.erasure import search, step
 
 @pytest.mark.parametrize("is_command", [False, True])
 def test_a_resumed_erasure_finds_a_job_that_was_committed_behind_it(pg_url, is_command):
-    with alkstore.open(pg_url) as store, alkstore.open(pg_url) as producer:
-        with producer.transaction() as tx:
-            producer.queue("q").tenant("acme").enqueue("secret", tx=tx)
+    with alkstore.open(pg_url) as store, psycopg.connect(pg_url) as tx:
+        with tx.transaction():
+            store.queue("q").tenant("acme").enqueue("secret", tx=tx)
             store.queue("q").enqueue_batch(range(2100))
             assert step(store, "acme", n=1) == (0, False)
         if is_command:

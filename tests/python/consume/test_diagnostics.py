@@ -40,13 +40,16 @@ def test_a_stream_loop_that_does_not_commit_is_told_so(engine, installed_target,
 
 
 @pytest.mark.parametrize(
-    ("call", "age_s", "warnings"), [("checkpoint", 250, 1), ("checkpoint", 100, 0), ("ack", 250, 0)]
+    ("call", "age_s", "warnings"),
+    [("checkpoint", 250, 1), ("checkpoint", 100, 0), ("ack", 250, 0), ("prefetched", 250, 0)],
 )
 def test_a_lock_that_endangers_a_claim_is_logged_once(pg_url, caplog, call, age_s, warnings):
     with alkstore.open(pg_url) as store, store._engine.session("w") as session:
         store.queue("emails").enqueue(None)
         job = store.queue("emails").claim_one("w")
         claimed = ClaimedJob(job, time.monotonic() - age_s)
+        if call != "prefetched":
+            claimed.started_at = time.monotonic()
         with store.transaction() as tx:
             assert job.ack(tx=tx) if call == "ack" else job.set_progress(1, tx=tx)
             for _ in range(2):
