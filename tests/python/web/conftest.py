@@ -44,8 +44,11 @@ def link(server: str, store: alkstore.Store, target: str) -> Iterator[str]:
 
 
 @pytest.fixture
-def page(browser: Browser, width: int) -> Iterator[Page]:
-    """A page whose timers run only when the test says so. Errors in its console fail the test."""
+def page(browser: Browser, width: int, link: str) -> Iterator[Page]:
+    """A page whose timers run only when the test says so. Errors in its console fail the test.
+
+    It depends on `link` so that it closes before the server stops, which would fail a late request.
+    """
     page = browser.new_page(viewport={"width": width, "height": 800})
     page.set_default_timeout(_TIMEOUT_MS)
     errors: list[str] = []
