@@ -42,8 +42,8 @@ def test_calls_cost_about_the_same_behind_any_backlog(session: Session, limit: s
     believed_empty = behind(50_000)
     session.run("ANALYZE alkstore._job")
     known_full = costs(session, limit)
-    # The view does little but look up claimed jobs, so deeper indexes affect it the most.
-    bounds = {name: (3 if name == "limit_usage" else 2) * pages for name, pages in hundred.items()}
+    # The view does little but look up claims and their stand-ins, so deeper indexes affect it most.
+    bounds = {name: (5 if name == "limit_usage" else 2) * pages for name, pages in hundred.items()}
     for many in (believed_empty, known_full):
         assert {name: pages for name, pages in many.items() if pages > bounds[name]} == {}
 

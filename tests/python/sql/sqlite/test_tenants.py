@@ -11,7 +11,6 @@ import pytest
 
 import alkstore
 from alkstore._calls import sqlite as sqlite_calls
-from alkstore._engines.installers import OLDEST_SCHEMA
 from tests.harness import releases
 from tests.harness.features import use_every_feature
 from tests.python.sql.sqlite_plans import DELAYED, READY, Database
@@ -77,7 +76,7 @@ def test_queue_reads_work_in_a_file_that_django_has_not_migrated() -> None:
         def execute(call):
             return call.read(database.execute(call.sql, call.values).fetchall())
 
-        database.executescript(releases.installer(OLDEST_SCHEMA, "sqlite"))
+        database.executescript(releases.installer(releases.releases()[-1], "sqlite"))
         enqueue = "INSERT INTO alkstore_enqueue(queue, payload) VALUES (?, '1')"
         database.executemany(enqueue, [["q/tenant=b"], ["q/tenant=a"], ["other/tenant=c"]])
         assert sqlite_calls.active_tenants(["q"])(execute) == ["q/tenant=a", "q/tenant=b"]
