@@ -421,7 +421,7 @@ SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 SELECT job_id, attempts, last_error FROM alkstore_dead_jobs ORDER BY job_id;
 --> 1|0|job 2 is cancelled
 
--- [failed-child] [next-due] the parent of a failed child is due even if the clock has gone back
+-- [next-due] the parent of a failed child is due even if the clock has gone back
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
 INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
