@@ -720,14 +720,11 @@ END $$;
 -- tests can control time by replacing this function. Only _exact_now asks it for the fraction.
 --
 -- It uses clock_timestamp() rather than now(), so that a lease taken late in a long transaction starts at the call. The names are
--- schema-qualified because views call this function with the reader's search_path.
+-- schema-qualified because views call this function with the reader's search_path. The body is one line, like its copy in the
+-- remedy for `wrong clock` (ops/doctor.sql).
 CREATE OR REPLACE FUNCTION @alkstore@._now() RETURNS timestamptz
 LANGUAGE sql VOLATILE
-AS $$
-  SELECT pg_catalog.date_trunc(
-    CASE WHEN pg_catalog.current_setting('alkstore._exact_clock', true) OPERATOR(pg_catalog.=) 'on' THEN 'microsecond' ELSE 'second' END,
-    pg_catalog.clock_timestamp())
-$$;
+AS $$ SELECT pg_catalog.date_trunc(CASE WHEN pg_catalog.current_setting('alkstore._exact_clock', true) OPERATOR(pg_catalog.=) 'on' THEN 'microsecond' ELSE 'second' END, pg_catalog.clock_timestamp()) $$;
 
 -- The clock's time with its fraction of a second. A replaced clock ignores the setting, so its whole seconds count as exact.
 -- _now cannot always return the fraction, because clients read it and round it to the nearest second.
@@ -5136,8 +5133,9 @@ AS $$
 DECLARE
   answers refcursor := snapshot;  -- the linters cannot parse a FETCH from an argument
 BEGIN
-  PERFORM set_config('alkstore._picked', ids::text, true);
-  FETCH answers INTO visible;
+  IF set_config('alkstore._picked', ids::text, true) IS NOT NULL THEN  -- a condition is cheaper than PERFORM
+    FETCH answers INTO visible;
+  END IF;
 END $$;
 
 -- The function is STABLE, so it reads in the snapshot of the query that calls it.
@@ -5383,12 +5381,20 @@ DECLARE
   queue text COLLATE "C" := @alkstore@._check_public_name('queue', queue);
   snapshot refcursor := @alkstore@._open_snapshot(queue);
 BEGIN
-  RETURN QUERY
-  SELECT
-    c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
-    c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
-  FROM @alkstore@._claim(queue, worker_id COLLATE "C", n, NULL, true, NULL, NULL, snapshot) c
-  ORDER BY c.priority DESC, c.run_at, c.job_id;
+  IF n > 1 THEN
+    RETURN QUERY
+    SELECT
+      c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+      c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+    FROM @alkstore@._claim(queue, worker_id COLLATE "C", n, NULL, true, NULL, NULL, snapshot) c
+    ORDER BY c.priority DESC, c.run_at, c.job_id;
+  ELSE  -- the same without the sort, which would add 3% to a claim of one job
+    RETURN QUERY
+    SELECT
+      c.job_id, c.queue, c.payload, c.attempt, c.claim_expires_at, c.priority, c.max_attempts, c.worker_id, c.claimed_at,
+      c.run_at, c.expires_at, c.created_at, c.alone, c.serial_key, c.counted_attempt, c.limited
+    FROM @alkstore@._claim(queue, worker_id COLLATE "C", n, NULL, true, NULL, NULL, snapshot) c;
+  END IF;
   CLOSE snapshot;
 END $$;
 COMMENT ON FUNCTION @alkstore@.claim(text, text, bigint) IS
@@ -14817,10 +14823,13 @@ END $$;
 
 -- Raises AK003 unless `owner` is NULL. Returns NULL, which is the result of a duplicate.
 CREATE OR REPLACE FUNCTION @alkstore@._refuse_other_task(owner text) RETURNS bigint
-LANGUAGE plpgsql STABLE STRICT
+LANGUAGE plpgsql STABLE
 AS $$
 BEGIN
-  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key'
+  IF owner IS NULL THEN
+    RETURN NULL;
+  END IF;
+  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task'
     USING ERRCODE = 'AK003', HINT = format('The key belongs to %L.', left(owner, 255));
 END $$;
 

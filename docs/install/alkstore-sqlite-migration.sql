@@ -1615,7 +1615,7 @@ BEGIN
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
   SELECT CASE
     WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
-      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
     ELSE RAISE(IGNORE)
   END
   FROM __alkstore_unclaimed
@@ -2750,7 +2750,7 @@ BEGIN
   SELECT CASE
     WHEN count(*) = 0 THEN RAISE(IGNORE)
     WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
-      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
   END
   FROM __alkstore_unclaimed WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key);
 
@@ -3088,7 +3088,7 @@ BEGIN
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s);
 
-  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key')
+  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
   FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
     AND prune_at >= (SELECT now FROM __alkstore_clock)
@@ -3172,7 +3172,7 @@ SELECT e.json, e.value, max((
       AND (SELECT has_backlog FROM __alkstore_backlog_of WHERE queues = json_array(e.value)) THEN (SELECT now FROM __alkstore_clock) END
     UNION ALL
     SELECT
-      (SELECT iif(j.due_at = 0, j.run_at, j.due_at) FROM __alkstore_job_2 j
+      (SELECT iif(j.due_at = 0, min(j.run_at, (SELECT now FROM __alkstore_clock)), j.due_at) FROM __alkstore_job_2 j
        WHERE j.queue = e.value AND j.ready = 0
          AND (j.expires_at IS NULL OR j.expires_at >= max(j.due_at, (SELECT now FROM __alkstore_clock)))
        ORDER BY j.due_at LIMIT 1)
@@ -4169,9 +4169,10 @@ BEGIN
     s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts,
     -- A run is no duplicate of another task's job. Nobody would see an error, so the run goes without the key.
     iif(NEW.is_extra OR (
-      SELECT task <> json_extract(json, '$.task') AND json_type(json, '$.task') = 'text'
-      FROM __alkstore_unclaimed, (SELECT coalesce(r.payload, d.job_payload, s.payload) AS json)
-      WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = s.queue AND unique_key = s.unique_key)), NULL, s.unique_key),
+      SELECT json_type(json, '$.task') = 'text' AND json_extract(json, '$.task') <> (
+        SELECT task FROM __alkstore_unclaimed
+        WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = s.queue AND unique_key = s.unique_key))
+      FROM (SELECT coalesce(r.payload, d.job_payload, s.payload) AS json)), NULL, s.unique_key),
     s.serial_key, d.visibility_timeout_s, d.backoff_base_s, d.dead_letter_retention_s
   FROM __alkstore_schedule_2 s
   LEFT JOIN __alkstore_schedule_detail d ON d.name = s.name
