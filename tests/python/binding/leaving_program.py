@@ -104,7 +104,7 @@ class Cell:
             self.loop.call_soon_threadsafe(signal.raise_signal, signal.SIGINT)
         elif self.way == "interrupt-idle":
             main = threading.main_thread().ident
-            until(lambda: "wakeup" in extract_stack(sys._current_frames()[main])[-1].filename)
+            until(lambda: extract_stack(sys._current_frames()[main])[-1].name == "_receive")
             os.kill(os.getpid(), signal.SIGINT)
 
     def is_time(self):

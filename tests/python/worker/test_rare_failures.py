@@ -167,13 +167,15 @@ def test_a_read_only_server_raises_unavailable_and_the_scheduler_recovers(
         store.schedule("s", "@every 1s", "q", 1)
         database = SQL("ALTER DATABASE {} ").format(Identifier(connection.info.dbname))
         connection.execute(database + SQL("SET default_transaction_read_only = on"))
-        refused = "PostgreSQL cannot be used: cannot execute INSERT in a read-only transaction"
-        with alkstore.open(pg_url) as later, pytest.raises(Unavailable, match=f"^{refused}$"):
+        refused = "PostgreSQL cannot be used: cannot execute {} in a read-only transaction"
+        with alkstore.open(pg_url) as later, pytest.raises(Unavailable) as raised:
             later.queue("q").enqueue(1)
+        assert str(raised.value) == refused.format("setval()")  # a first enqueue checks the IDs
         stop = StopToken()
         runner = threading.Thread(target=store.run_schedules, args=(stop,))
         runner.start()
-        until(lambda: f"scheduler: {refused}; trying again in 0.1 s" in warnings(caplog))
+        logged = f"scheduler: {refused.format('INSERT')}; trying again in 0.1 s"
+        until(lambda: logged in warnings(caplog))
         connection.execute(database + SQL("RESET default_transaction_read_only"))
         until(lambda: store.queue("q").next_due())
         stop.set()
