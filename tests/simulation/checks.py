@@ -41,7 +41,7 @@ class Run:
 @dataclass
 class Job:
     queue: str  # without its tenant
-    at_most_once: bool
+    starts_once: bool  # it has at_most_once or max_attempts=1
     is_delayed: bool
     enqueued_at: float
     must_die: bool = False  # without a run, because a child fails
@@ -156,12 +156,12 @@ class Checks:
     def _check_job(self, job_id, job, state):
         results = [run.result for run in job.runs]
         for run, _ in pairwise(job.runs):
-            if job.at_most_once or (run.result == "done" and run.consumer not in self.killed):
+            if job.starts_once or (run.result == "done" and run.consumer not in self.killed):
                 self.failures["doubled"] = f"job {job_id} started again: {results}"
         may_be_dead = (
             not self.killed.isdisjoint(job.claimed_by)
             or results[-1:] == ["failed"]
-            or (job.at_most_once and results == ["interrupted"])
+            or (job.starts_once and results == ["interrupted"])
         )
         is_done = state is None and "done" in results
         if job.must_die and (results or state != "dead"):

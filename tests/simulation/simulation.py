@@ -73,7 +73,8 @@ class Simulation(logging.Handler):
         for job_id, payload in zip(job_ids, payloads, strict=True):
             is_delayed = "delay_s" in options or payload["fails"]
             base = queue.name.partition("/")[0]
-            self.checks.jobs[job_id] = Job(base, payload["at_most_once"], is_delayed, self.loop.now)
+            starts_once = payload["at_most_once"] or options.get("max_attempts") == 1
+            self.checks.jobs[job_id] = Job(base, starts_once, is_delayed, self.loop.now)
         return job_ids
 
     def emit(self, record):
