@@ -92,7 +92,11 @@ def measure(setup: str, tests: Iterable[Case]) -> tuple[list[Item], list[Item], 
                     if message := driver.run(connection, step.sql).error:
                         tracer.record_error(message)
     statements = [(name, text) for name, body in tracer.bodies.items() for text in body]
-    errors = [(name, m) for name, text in statements for m in RAISE_ABORT.findall(text)]
+    errors = [
+        (name, message.replace("''", "'"))
+        for name, text in statements
+        for message in RAISE_ABORT.findall(text)
+    ]
     return statements, errors, tracer.ran
 
 

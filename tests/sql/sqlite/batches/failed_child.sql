@@ -428,3 +428,11 @@ INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
 UPDATE test_clock SET now = now - 5;
 SELECT next_due FROM alkstore_next_due WHERE queue = 'p';
 --> 999999995
+
+-- [failed-child] SQLite: always must be 0 or 1
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 'false');
+--! AK003 invalid_option: always must be 0 or 1
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+SELECT job_id FROM alkstore_claimed;
+--> 1
