@@ -12,7 +12,6 @@ from alkstore._consume.claimed_job import send_heartbeats
 from alkstore._consume.claimers import Claimers
 from alkstore.worker import dispatcher
 from alkstore.worker.in_flight import InFlight
-from tests.harness.front import shards_of
 from tests.python.helpers.tiers import on_postgres
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, record, running, warnings
@@ -68,8 +67,6 @@ def test_a_confirmation_that_meets_another_heartbeat_is_repeated(
     job_id = store.queue("q").enqueue(1)
     monkeypatch.setattr(dispatcher, "send_heartbeats", confirm)
     monkeypatch.setattr(dispatcher, "_CONFIRM_S", LONG_S)
-    if shards_of(target):
-        pytest.skip("a router cannot hold a row lock on its shard")
     with psycopg.connect(target) as other:
         heartbeat = "SELECT alkstore.heartbeat('q', %s, 1)"
         delay_first_claim(then=lambda: other.execute(heartbeat, [job_id]))
