@@ -75,12 +75,14 @@ def test_a_port_that_is_in_use_is_reported(
     assert f"cannot listen on 127.0.0.1, port {port}: " in says
 
 
-def test_missing_packages_are_reported_with_the_pip_command(
-    capsys: pytest.CaptureFixture[str], sqlite_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_missing_packages_are_reported_with_the_pip_command(sqlite_path: Path) -> None:
+    """Importing the dashboard again in this process would leave later tests with two copies."""
     alkstore.install(sqlite_path)
-    for name in [name for name in sys.modules if name.startswith("alkstore.web")]:
-        monkeypatch.delitem(sys.modules, name)
-    monkeypatch.setitem(sys.modules, "uvicorn", None)
-    says = failure(capsys, "web", "--url", str(sqlite_path))
-    assert "needs more packages: pip install jinja2 starlette uvicorn" in says
+    program = (
+        "import runpy, sys; sys.modules['uvicorn'] = None; "
+        "runpy.run_module('alkstore', run_name='__main__')"
+    )
+    command = [sys.executable, "-c", program, "web", "--url", sqlite_path]
+    result = subprocess.run(command, capture_output=True, text=True)
+    assert result.returncode == 1
+    assert "needs more packages: pip install jinja2 starlette uvicorn" in result.stderr
