@@ -2,7 +2,11 @@
 
 from __future__ import annotations
 
+import os
+import subprocess
+import sys
 from collections.abc import Iterator
+from pathlib import Path
 from types import ModuleType
 from typing import Any
 
@@ -92,6 +96,12 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType, functio
             for item in envelope.items:
                 if item.headers["type"] == "span":
                     spans.extend(item.payload.json["items"])
+                elif item.headers["type"] == "transaction":  # SDK 2
+                    span = item.payload.json["contexts"]["trace"]
+                    status = "error" if span.get("status") == "internal_error" else "ok"
+                    spans.append(
+                        {**span, "name": item.payload.json["transaction"], "status": status}
+                    )
                 elif item.headers["type"] == "event":
                     errors.append(item.payload.json["exception"]["values"][-1]["type"])
 
@@ -103,7 +113,7 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType, functio
             default_integrations=False,
             auto_enabling_integrations=False,
         )
-        with sentry_sdk.start_span(name="request"):
+        with page.start_trace("request", {}):
             page.app.task(function, name="welcome").enqueue()
         run_attempts(page)
         sentry_sdk.flush()
@@ -114,3 +124,14 @@ def test_sentry_sees_request_and_attempts_as_one_trace(page: ModuleType, functio
     ]
     assert len({span["trace_id"] for span in spans}) == 1
     assert errors == ["Retry"]
+
+
+def test_the_middleware_works_with_sentry_sdk_2(tmp_path: Path) -> None:
+    """Repeats the test above, because the development environment has SDK 3."""
+    pip = [sys.executable, "-m", "pip", "install", "--quiet", "--no-deps", "--target", tmp_path]
+    subprocess.run([*pip, "sentry-sdk>=2,<3"], check=True)
+    test = f"{__file__}::{test_sentry_sees_request_and_attempts_as_one_trace.__name__}"
+    command = [sys.executable, "-m", "pytest", "-q", "-m", "", "-k", "sqlite", test]
+    environment = {**os.environ, "PYTHONPATH": str(tmp_path)}
+    result = subprocess.run(command, env=environment, capture_output=True, text=True)
+    assert "2 passed" in result.stdout, result.stdout + result.stderr
