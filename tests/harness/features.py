@@ -26,7 +26,7 @@ SKIP_IDS = "SELECT setval('alkstore._job_id_seq', 2000000000)"
 
 _DAY = 86400
 _LARGE = json.dumps("".join(map(str, range(1500))))  # stored outside the job's row
-_ALWAYS_EMPTY = {"alkstore_enqueue", "__alkstore_gathered"}
+_ALWAYS_EMPTY = ("alkstore_enqueue", "__alkstore_gathered", "._two_phase")
 
 
 class _Database:
@@ -113,6 +113,9 @@ class _Database:
         query = "SELECT name FROM sqlite_schema WHERE type = 'table' AND name LIKE '%alkstore%'"
         return [name for (name,) in self.rows(query)]
 
+    def tables_with_data(self) -> list[str]:
+        return [table for table in self.tables() if not table.endswith(_ALWAYS_EMPTY)]
+
 
 def use_every_feature(target: str | Path, schema: str = "alkstore") -> None:
     """Fill an installation, and fail if one of its tables is still empty.
@@ -130,7 +133,7 @@ def use_every_feature(target: str | Path, schema: str = "alkstore") -> None:
                 use(db)
         if db.is_postgres:
             db.rows("SELECT setval(%s, %s, %s)", sequence, *position)
-        tables = set(db.tables()) - _ALWAYS_EMPTY
+        tables = db.tables_with_data()
         empty = sorted(table for table in tables if not db.rows(f"SELECT 1 FROM {table} LIMIT 1"))
         assert not empty, f"add the features that fill {empty} to {__name__}"
 
@@ -141,7 +144,7 @@ def data_preserved(target: str | Path, schema: str = "alkstore") -> Iterator[Non
     with closing(_Database(target, schema)) as db:
         had_notices = db.since("0.11.0")
         before = {}
-        for table in set(db.tables()) - _ALWAYS_EMPTY:
+        for table in db.tables_with_data():
             columns = db.connection.execute(f"SELECT * FROM {table} LIMIT 0").description
             # The upgrade from 0.1.0 computes due_at again.
             kept = (name for name, *_ in columns if name != "due_at" or db.since("0.2.0"))
@@ -305,6 +308,11 @@ def _idempotency_keys(db: _Database) -> None:
     db.call("enqueue_once", queue="used once", idempotency_key="used", payload="1")
 
 
+def _stand_ins(db: _Database) -> None:
+    job = db.start("used stand-in", serial_key="s")
+    db.call("cancel", queue=job["queue"], job_id=job["job_id"])
+
+
 _FEATURES = [
     ("0.1.0", _jobs),
     ("0.23.0", _turns),
@@ -323,5 +331,6 @@ _FEATURES = [
     ("0.14.0", _statuses_and_shared_limits),
     ("0.14.0", _deletions),
     ("0.15.0", _task_activity),
+    ("0.32.0", _stand_ins),
     ("0.9.0", _receipts),  # last, because SQLite keeps only the latest claim's result
 ]
