@@ -361,40 +361,6 @@ Each has a comment with an example.';
   END IF;
 END $$;
 
--- Warns about the queues that become tenants in an upgrade from a version before 0.12.0. It reads every job, so it runs before
--- core/upgrade.sql blocks the calls.
---
--- Changes: nothing.
--- Locks: ACCESS SHARE on the tables that it reads. If one is not granted in 3 seconds, there is no warning.
-DO $$
-DECLARE
-  callers_timeout text := current_setting('lock_timeout');
-  source regclass;
-  some_names text[];
-  names text[] := '{}';
-BEGIN
-  IF nullif(current_setting('alkstore.upgrade_from'), '')::int[] < '{0,12,0}' THEN
-    SET LOCAL lock_timeout = '3s';
-    FOR source IN
-      SELECT c.oid FROM pg_catalog.pg_class c
-      WHERE c.relnamespace = to_regnamespace('@alkstore@') AND c.relkind = 'r'
-        AND c.relname IN ('_job', '_dead_job', '_paused_queue', '_schedule', '_queue_limit', '_queue_setting')
-    LOOP
-      EXECUTE format('SELECT array_agg(DISTINCT queue) FROM %s WHERE strpos(queue, ''/tenant='') > 0', source) INTO some_names;
-      names := names || some_names;
-    END LOOP;
-    PERFORM set_config('lock_timeout', callers_timeout, true);
-    names := ARRAY(SELECT DISTINCT quote_literal(n) FROM unnest(names) n ORDER BY 1);
-    IF names <> '{}' THEN
-      RAISE WARNING 'these queues become tenants of the queue before /tenant= in their names: %',
-        array_to_string(trim_array(names, greatest(cardinality(names) - 20, 0)), ', ')
-          || CASE WHEN cardinality(names) > 20 THEN format(' and %s more', cardinality(names) - 20) ELSE '' END
-        USING HINT = 'The workers, settings, statistics and bulk commands of that queue now include their jobs.';
-    END IF;
-  END IF;
-EXCEPTION WHEN lock_not_available THEN  -- core/upgrade.sql waits longer, and names the holder
-END $$;
-
 -- Starts an upgrade or repair: locks the objects that will change and saves the current privileges. It does nothing in a new
 -- installation.
 --
@@ -15827,99 +15793,16 @@ BEGIN
   EXECUTE pg_catalog.format('SELECT %I._grant_tables()', target);
 END $$;
 
--- The last step of an upgrade copies the rows of the tables that were renamed to _old_* into their replacements, restores the
--- privileges that core/upgrade.sql saved, and drops the _old_* objects. It does nothing in a new installation.
---
--- Nothing is dropped with CASCADE, so a user's object that depends on an old one fails the upgrade instead of disappearing.
---
--- Changes: the replaced tables and sequences, and privileges.
--- Locks: relies on the table locks that core/upgrade.sql took.
+-- Upgrade step for roles that were granted single functions and views. core/upgraded.sql restores what they had, and this step
+-- adds the objects that later releases need for the same work.
 DO $$
 DECLARE
   schema_id regnamespace := to_regnamespace('@alkstore@');
-  old record;
   given record;
-  index record;
-  indexes text[] := '{}';
-  making text;
-  obstacles text;
-  owner_role text := current_setting('role');
 BEGIN
-  PERFORM set_config('alkstore.installing', '', true);
   IF current_setting('alkstore.upgrade_from') = '' THEN
     RETURN;
   END IF;
-  FOR old IN
-    SELECT o.oid::regclass AS relation, n.oid::regclass AS successor, o.relkind AS kind, (
-      SELECT string_agg(quote_ident(c.attname), ', ')
-      FROM pg_catalog.pg_attribute c JOIN pg_catalog.pg_attribute k ON k.attrelid = n.oid AND k.attname = c.attname
-      WHERE c.attrelid = o.oid AND c.attnum > 0 AND NOT c.attisdropped) AS columns
-    FROM pg_catalog.pg_class o JOIN pg_catalog.pg_class n ON '_old_' || n.relname = o.relname AND n.relnamespace = schema_id
-    WHERE o.relnamespace = schema_id AND o.relkind IN ('r', 'S')
-  LOOP
-    IF old.kind = 'r' THEN
-      -- Build the indexes after the copy. That takes half as long as updating them row by row, and all calls are blocked
-      -- meanwhile.
-      indexes := '{}';
-      FOR index IN
-        SELECT
-          CASE WHEN c.oid IS NULL THEN format('DROP INDEX %s', i.indexrelid::regclass)
-            ELSE format('ALTER TABLE %s DROP CONSTRAINT %I', old.successor, c.conname) END AS removal,
-          pg_get_indexdef(i.indexrelid) || CASE WHEN c.oid IS NULL THEN ''
-            ELSE format('; ALTER TABLE %s ADD CONSTRAINT %I PRIMARY KEY USING INDEX %2$I', old.successor, c.conname) END AS making
-        FROM pg_catalog.pg_index i LEFT JOIN pg_catalog.pg_constraint c ON c.conindid = i.indexrelid
-        WHERE i.indrelid = old.successor
-      LOOP
-        EXECUTE index.removal;
-        indexes := indexes || index.making;
-      END LOOP;
-      EXECUTE format('INSERT INTO %s (%s) SELECT %2$s FROM %3$s', old.successor, old.columns, old.relation);
-      FOREACH making IN ARRAY indexes LOOP
-        EXECUTE making;
-      END LOOP;
-    ELSE
-      EXECUTE format('SELECT setval(%L, s.last_value, s.is_called) FROM %s s', old.successor, old.relation);
-    END IF;
-    -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
-    IF current_setting('alkstore.as_extension', true) = 'on' THEN
-      -- After a restore or pg_upgrade, the schema's owner may not own the extension.
-      PERFORM set_config('role', current_setting('alkstore.extension_role'), true);
-      EXECUTE format('ALTER EXTENSION alkstore DROP %s %s', CASE old.kind WHEN 'r' THEN 'TABLE' ELSE 'SEQUENCE' END, old.relation);
-      PERFORM set_config('role', owner_role, true);
-    END IF;
-  END LOOP;
-
-  -- Record the origin of existing numbers at once, because the next backup may be taken before the next enqueue.
-  PERFORM @alkstore@._skip_lost_numbers()
-  WHERE coalesce(
-    pg_sequence_last_value('@alkstore@._job_id_seq'::regclass),
-    pg_sequence_last_value('@alkstore@._place_event_offset_seq'::regclass)) IS NOT NULL;
-  -- A sequence that a repair has recreated starts at 1.
-  IF current_setting('alkstore.new_sequences')::boolean THEN
-    PERFORM @alkstore@._advance_job_ids();
-    PERFORM @alkstore@._advance_stream_sequences();
-  END IF;
-
-  -- Restore the saved privileges by name, since a function may have a new signature. Grantee 0 is PUBLIC.
-  FOR given IN
-    SELECT g.privilege, g.kind, o.item, g.grantee, g.grantable
-    FROM json_to_recordset(current_setting('alkstore.grants')::json)
-      g (kind text, name text, grantee oid, privilege text, grantable boolean)
-    JOIN (
-      SELECT 'ROUTINE', p.proname, p.oid::regprocedure::text FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id
-      UNION ALL
-      SELECT 'TABLE', v.relname, v.oid::regclass::text FROM pg_catalog.pg_class v
-      WHERE v.relnamespace = schema_id AND v.relkind IN ('v', 'r', 'S')
-      UNION ALL
-      SELECT 'SCHEMA', n.nspname, schema_id::text FROM pg_catalog.pg_namespace n WHERE n.oid = schema_id
-    ) o (kind, name, item) USING (kind, name)
-    WHERE g.grantee <> quote_ident(current_user)::regrole
-  LOOP
-    EXECUTE format(
-      'GRANT %s ON %s %s TO %s', given.privilege, given.kind, given.item,
-      CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END
-      || CASE WHEN given.grantable THEN ' WITH GRANT OPTION' ELSE '' END);
-  END LOOP;
   -- The doctor view calls this function with the rights of its reader, who may have been granted the view by hand.
   FOR given IN
     SELECT g.grantee FROM json_to_recordset(current_setting('alkstore.grants')::json) g (name text, grantee oid)
@@ -16029,6 +15912,101 @@ BEGIN
     EXECUTE format(
       'GRANT %s %s.%I TO %s', given.privilege, schema_id, given.item,
       CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END);
+  END LOOP;
+END $$;
+
+-- The last step of an upgrade copies the rows of the tables that were renamed to _old_* into their replacements, restores the
+-- privileges that core/upgrade.sql saved, and drops the _old_* objects. It does nothing in a new installation.
+--
+-- Nothing is dropped with CASCADE, so a user's object that depends on an old one fails the upgrade instead of disappearing.
+--
+-- Changes: the replaced tables and sequences, and privileges.
+-- Locks: relies on the table locks that core/upgrade.sql took.
+DO $$
+DECLARE
+  schema_id regnamespace := to_regnamespace('@alkstore@');
+  old record;
+  given record;
+  index record;
+  indexes text[] := '{}';
+  making text;
+  obstacles text;
+  owner_role text := current_setting('role');
+BEGIN
+  PERFORM set_config('alkstore.installing', '', true);
+  IF current_setting('alkstore.upgrade_from') = '' THEN
+    RETURN;
+  END IF;
+  FOR old IN
+    SELECT o.oid::regclass AS relation, n.oid::regclass AS successor, o.relkind AS kind, (
+      SELECT string_agg(quote_ident(c.attname), ', ')
+      FROM pg_catalog.pg_attribute c JOIN pg_catalog.pg_attribute k ON k.attrelid = n.oid AND k.attname = c.attname
+      WHERE c.attrelid = o.oid AND c.attnum > 0 AND NOT c.attisdropped) AS columns
+    FROM pg_catalog.pg_class o JOIN pg_catalog.pg_class n ON '_old_' || n.relname = o.relname AND n.relnamespace = schema_id
+    WHERE o.relnamespace = schema_id AND o.relkind IN ('r', 'S')
+  LOOP
+    IF old.kind = 'r' THEN
+      -- Build the indexes after the copy. That takes half as long as updating them row by row, and all calls are blocked
+      -- meanwhile.
+      indexes := '{}';
+      FOR index IN
+        SELECT
+          CASE WHEN c.oid IS NULL THEN format('DROP INDEX %s', i.indexrelid::regclass)
+            ELSE format('ALTER TABLE %s DROP CONSTRAINT %I', old.successor, c.conname) END AS removal,
+          pg_get_indexdef(i.indexrelid) || CASE WHEN c.oid IS NULL THEN ''
+            ELSE format('; ALTER TABLE %s ADD CONSTRAINT %I PRIMARY KEY USING INDEX %2$I', old.successor, c.conname) END AS making
+        FROM pg_catalog.pg_index i LEFT JOIN pg_catalog.pg_constraint c ON c.conindid = i.indexrelid
+        WHERE i.indrelid = old.successor
+      LOOP
+        EXECUTE index.removal;
+        indexes := indexes || index.making;
+      END LOOP;
+      EXECUTE format('INSERT INTO %s (%s) SELECT %2$s FROM %3$s', old.successor, old.columns, old.relation);
+      FOREACH making IN ARRAY indexes LOOP
+        EXECUTE making;
+      END LOOP;
+    ELSE
+      EXECUTE format('SELECT setval(%L, s.last_value, s.is_called) FROM %s s', old.successor, old.relation);
+    END IF;
+    -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
+    IF current_setting('alkstore.as_extension', true) = 'on' THEN
+      -- After a restore or pg_upgrade, the schema's owner may not own the extension.
+      PERFORM set_config('role', current_setting('alkstore.extension_role'), true);
+      EXECUTE format('ALTER EXTENSION alkstore DROP %s %s', CASE old.kind WHEN 'r' THEN 'TABLE' ELSE 'SEQUENCE' END, old.relation);
+      PERFORM set_config('role', owner_role, true);
+    END IF;
+  END LOOP;
+
+  -- Record the origin of existing numbers at once, because the next backup may be taken before the next enqueue.
+  PERFORM @alkstore@._skip_lost_numbers()
+  WHERE coalesce(
+    pg_sequence_last_value('@alkstore@._job_id_seq'::regclass),
+    pg_sequence_last_value('@alkstore@._place_event_offset_seq'::regclass)) IS NOT NULL;
+  -- A sequence that a repair has recreated starts at 1.
+  IF current_setting('alkstore.new_sequences')::boolean THEN
+    PERFORM @alkstore@._advance_job_ids();
+    PERFORM @alkstore@._advance_stream_sequences();
+  END IF;
+
+  -- Restore the saved privileges by name, since a function may have a new signature. Grantee 0 is PUBLIC.
+  FOR given IN
+    SELECT g.privilege, g.kind, o.item, g.grantee, g.grantable
+    FROM json_to_recordset(current_setting('alkstore.grants')::json)
+      g (kind text, name text, grantee oid, privilege text, grantable boolean)
+    JOIN (
+      SELECT 'ROUTINE', p.proname, p.oid::regprocedure::text FROM pg_catalog.pg_proc p WHERE p.pronamespace = schema_id
+      UNION ALL
+      SELECT 'TABLE', v.relname, v.oid::regclass::text FROM pg_catalog.pg_class v
+      WHERE v.relnamespace = schema_id AND v.relkind IN ('v', 'r', 'S')
+      UNION ALL
+      SELECT 'SCHEMA', n.nspname, schema_id::text FROM pg_catalog.pg_namespace n WHERE n.oid = schema_id
+    ) o (kind, name, item) USING (kind, name)
+    WHERE g.grantee <> quote_ident(current_user)::regrole
+  LOOP
+    EXECUTE format(
+      'GRANT %s ON %s %s TO %s', given.privilege, given.kind, given.item,
+      CASE given.grantee WHEN 0 THEN 'PUBLIC' ELSE given.grantee::regrole::text END
+      || CASE WHEN given.grantable THEN ' WITH GRANT OPTION' ELSE '' END);
   END LOOP;
   -- A role that had every privilege of a role kind (producer, worker and so on) also gets the ones that this version adds.
   FOR given IN

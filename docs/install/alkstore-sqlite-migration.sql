@@ -6561,6 +6561,8 @@ WHERE EXISTS (SELECT 1 FROM main.__alkstore_schedule WHERE name NOT IN (SELECT n
 --> statement-breakpoint
 DROP TABLE main.__alkstore_schedule;
 --> statement-breakpoint
+DROP TABLE IF EXISTS main.__alkstore_refusal;
+--> statement-breakpoint
 INSERT OR IGNORE INTO main.__alkstore_notice (id)
 SELECT j.id FROM main.alkstore_version v
 CROSS JOIN (SELECT id, payload FROM main.__alkstore_job_2 UNION ALL SELECT id, payload FROM main.__alkstore_dead_job) j
@@ -6593,6 +6595,11 @@ FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY 
 WHERE c.outcome = 'dead' AND EXISTS (SELECT 1 FROM main.__alkstore_job_2 j WHERE j.id = c.id);
 --> statement-breakpoint
 DROP TABLE main.__alkstore_old_parent;
+--> statement-breakpoint
+UPDATE main.__alkstore_job_2 SET ready = 2
+WHERE id IN (SELECT id FROM main.__alkstore_batch WHERE id > (SELECT 0 FROM main.alkstore_version WHERE version GLOB '0.1[1-7].*'))
+  AND +ready <> 2 AND attempts = released AND EXISTS (
+    SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_idempotency_key (suffix, queue, key, job_id, prune_at);
 --> statement-breakpoint
@@ -6729,11 +6736,6 @@ WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_
   AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
   AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
 --> statement-breakpoint
-UPDATE main.__alkstore_job_2 SET ready = 2
-WHERE id IN (SELECT id FROM main.__alkstore_batch WHERE id > (SELECT 0 FROM main.alkstore_version WHERE version GLOB '0.1[1-7].*'))
-  AND +ready <> 2 AND attempts = released AND EXISTS (
-    SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
---> statement-breakpoint
 UPDATE main.__alkstore_queue_limit SET held = '[]'
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
   AND NOT EXISTS (SELECT 1 FROM main.__alkstore_job_2);
@@ -6757,8 +6759,6 @@ WHERE payload IS NULL LIMIT (SELECT -count(*) FROM sqlite_temp_schema WHERE name
 DROP TABLE IF EXISTS temp.alkstore_accept_data_loss;
 --> statement-breakpoint
 SAVEPOINT alkstore;
---> statement-breakpoint
-DROP TABLE IF EXISTS main.__alkstore_refusal;
 --> statement-breakpoint
 DROP VIEW main.alkstore_version;
 --> statement-breakpoint

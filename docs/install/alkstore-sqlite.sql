@@ -8663,6 +8663,9 @@ SELECT 'the upgrade could not copy all rows to the new table'
 WHERE EXISTS (SELECT 1 FROM main.__alkstore_schedule WHERE name NOT IN (SELECT name FROM main.__alkstore_schedule_2));
 DROP TABLE main.__alkstore_schedule;
 
+-- Upgrade step from versions before 0.5.0, whose installer could leave this table behind after a failure.
+DROP TABLE IF EXISTS main.__alkstore_refusal;
+
 -- Upgrade step from 0.11.0 and 0.12.0, which recognized a notice by its payload. Such jobs are marked (see queue/notices.sql),
 -- unless no queue has a setting: reading every payload holds the write lock for seconds in a large file.
 -- alkstore_version still shows the earlier version, so later runs of the installer read no jobs.
@@ -8702,6 +8705,13 @@ FROM main.__alkstore_old_parent p CROSS JOIN main.__alkstore_child c INDEXED BY 
 WHERE c.outcome = 'dead' AND EXISTS (SELECT 1 FROM main.__alkstore_job_2 j WHERE j.id = c.id);
 
 DROP TABLE main.__alkstore_old_parent;
+
+-- Upgrade step from 0.11.0 to 0.17.0, in which a released parent did not wait for a revived child.
+-- alkstore_version still shows the earlier version.
+UPDATE main.__alkstore_job_2 SET ready = 2
+WHERE id IN (SELECT id FROM main.__alkstore_batch WHERE id > (SELECT 0 FROM main.alkstore_version WHERE version GLOB '0.1[1-7].*'))
+  AND +ready <> 2 AND attempts = released AND EXISTS (
+    SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
 
 -- Upgrades from releases before 0.26.0: moves the idempotency keys to __alkstore_idempotency_key_2, which adds task and tenant.
 --
@@ -8782,7 +8792,7 @@ DROP TABLE main.__alkstore_old_timer;
 -- Repairs, the version number and the final check
 -- Makes the remaining rows consistent with tables that the installer had to recreate.
 --
--- Changes: sqlite_sequence, `ready` of parents and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
+-- Changes: sqlite_sequence and, after accepted data loss, __alkstore_key, __alkstore_job_2, __alkstore_queue_limit,
 --   __alkstore_inherited_limit, __alkstore_schedule_detail, __alkstore_child, __alkstore_batch, __alkstore_status and __alkstore_payload.
 
 -- Dropping alkstore_enqueue also drops the job ID counter. Restart it 1,000,000 above the highest stored ID, to avoid reusing
@@ -8864,12 +8874,6 @@ WHERE id > (SELECT 0 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_
   AND id NOT IN (SELECT parent_id FROM main.__alkstore_child WHERE outcome IS NULL)
   AND id NOT IN (SELECT id FROM main.__alkstore_batch WHERE cancelled_at IS NOT NULL);
 
--- Before 0.18.0, a released parent did not wait for a revived child. alkstore_version still shows the earlier version.
-UPDATE main.__alkstore_job_2 SET ready = 2
-WHERE id IN (SELECT id FROM main.__alkstore_batch WHERE id > (SELECT 0 FROM main.alkstore_version WHERE version GLOB '0.1[1-7].*'))
-  AND +ready <> 2 AND attempts = released AND EXISTS (
-    SELECT 1 FROM main.__alkstore_child c INDEXED BY __alkstore_child_parent WHERE c.parent_id = __alkstore_job_2.id AND c.outcome IS NULL);
-
 -- Another queue's job could reuse a lost job's ID, and occupy its slot.
 UPDATE main.__alkstore_queue_limit SET held = '[]'
 WHERE EXISTS (SELECT 1 FROM sqlite_temp_schema WHERE name = 'alkstore_accept_data_loss')
@@ -8899,9 +8903,6 @@ DROP TABLE IF EXISTS temp.alkstore_accept_data_loss;
 -- The last step of the installer: writes the version number and checks that the installation is complete. The version is
 -- written last so that it never describes a schema that does not exist. See core/upgrade.sql for the savepoint.
 SAVEPOINT alkstore;
-
--- A failed installer of 0.4.1 or earlier could leave this table behind.
-DROP TABLE IF EXISTS main.__alkstore_refusal;
 
 -- alkstore_version: Shows the `version` of the installed alkstore schema, as text.
 --

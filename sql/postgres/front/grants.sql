@@ -23,7 +23,7 @@ BEGIN
         SELECT unnest(alkstore._rights(kind)) INTERSECT SELECT unnest(known) EXCEPT SELECT '_now' WHERE kind = 'worker'
         EXCEPT SELECT unnest('{get_job,get_history}'::text[]) WHERE kind = 'viewer' AND 'get_status' <> ALL (known))
     UNION ALL
-    -- As in core/upgraded.sql, roles that were granted privileges by hand get what the package has come to need for the same work.
+    -- As in upgrades/individual_grants.sql, roles that were granted single objects get what later releases need for the same work.
     -- A row applies if the earlier router lacked the object in its last column.
     SELECT format('GRANT %s TO %s', o.privilege, CASE had.grantee WHEN 0 THEN 'PUBLIC' ELSE had.grantee::regrole::text END)
     FROM had JOIN (VALUES
