@@ -104,40 +104,40 @@ BEGIN
           _erase_stand_ins, _erase_window, _exact_now, _extended_until, _find_erasable, _find_limit, _find_mark,
           _find_parent_queues, _fire, _fire_if_retimed, _fire_keyed, _fire_runs, _forget_children, _free_serial_key,
           _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
-          _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s, _is_long_scan,
-          _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked,
+          _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s, _is_limit_setting,
+          _is_long_scan, _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked,
           _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _keep_visible, _lane_key, _latest_receipt, _lease,
           _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked, _look_again, _lose_result,
           _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up, _max_passed, _max_turns,
-          _may_notify, _may_prefetch_slots, _merge_task_activity, _move_to, _needs_choice, _needs_write, _next_offsets,
-          _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues, _open_snapshot,
-          _open_status, _opens_at, _other_task, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota, _past_payload,
-          _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch, _plan,
-          _prepare_publishing, _private_channel, _promote, _promote_tenants, _prune_backlog_samples, _prune_inherited_limits,
-          _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside, _put_tenants_aside, _record_admitted,
-          _record_attempts, _record_batches, _record_cancelled, _record_lapses, _record_skips, _refuse, _refuse_batch,
-          _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin, _rejoin_batches, _release, _release_lock,
-          _reported_queue, _request_lock_pruning, _resume_scan, _retry, _retry_unlocked, _revoke_defaults, _rights, _round_ms,
-          _rows_read, _runs_alone, _runs_until, _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants,
-          _scan_tenants, _send_notices, _set_mark, _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk,
-          _skip_lost_numbers, _start_rotation, _stop_row, _store_keys, _store_limit, _successor, _sum_durations,
-          _sum_up_activity, _summarize_durations, _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name,
-          _task_of, _trigger, _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake,
-          _wake_freed, _wake_key, _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts,
-          _with_key, _write_dead_job, _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results,
-          acquire_lock, active_tenants, add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out,
-          claim, claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
-          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
-          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
-          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
-          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
-          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
-          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
-          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
-          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
-          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
-          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
-          wake_channel}'::pg_catalog.name[])
+          _may_notify, _may_prefetch_slots, _merge_limits, _merge_task_activity, _move_to, _needs_choice, _needs_write,
+          _next_offsets, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues,
+          _open_snapshot, _open_status, _opens_at, _other_task, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
+          _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch,
+          _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants, _prune_backlog_samples,
+          _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside,
+          _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_lapses,
+          _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin,
+          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
+          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
+          _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one,
+          _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation, _stop_row,
+          _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired,
+          _sweep_queue, _take_turn, _tally_children, _task_name, _task_of, _trigger, _unchanged_or_own, _unswept_page,
+          _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant,
+          _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt,
+          _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants, add_children, add_children,
+          cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity,
+          claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant,
+          extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key,
+          get_job, get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
+          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
+          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
+          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
+          publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock, replace_job,
+          reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule,
+          set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress, set_result,
+          set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run,
+          trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -1539,8 +1539,8 @@ Example:
 -- Locks: none if the limits are unchanged. Otherwise the queue's advisory lock until commit, so the call waits for the queue's
 --   uncommitted claims and later ones wait for it. Then the queue's row in _queue_limit, and rows of _job. Locked jobs are skipped.
 
--- One row for each limited queue, and the rows of shared_limit.sql. As with _paused_queue (pause.sql), claim and next_due check the
--- table's size first.
+-- One row for each limited queue, and the rows of shared_limit.sql. A base queue's row covers its tenants too. As with _paused_queue
+-- (pause.sql), claim and next_due check the table's size first.
 --
 -- No counter is decremented when a claim ends, so a slot cannot leak. `held` lists the jobs that were claimed, and their own rows
 -- show which of those claims are still valid. Counting them in the due index instead would read every delayed job.
@@ -1591,13 +1591,13 @@ RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  base text := CASE WHEN starts_with(queue, '__alkstore_shared_') THEN substr(queue, 19) END;  -- of a shared limit
+  base text := CASE WHEN strpos(queue, '/tenant=') = 0 THEN queue END;
   claims bigint[] := '{}'::bigint[];
   tick bigint := 0::bigint;
 BEGIN
   IF concurrency IS NOT NULL THEN  -- the claims that are held now count too
     claims := ARRAY(
-      SELECT j.id FROM @alkstore@._job j WHERE j.queue = coalesce(base, _store_limit.queue) AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
+      SELECT j.id FROM @alkstore@._job j WHERE j.queue = _store_limit.queue AND NOT j.ready AND j.claim_expires_at IS NOT NULL);
     IF base IS NOT NULL THEN
       claims := claims || ARRAY(
         SELECT j.id FROM @alkstore@._job j
@@ -1613,9 +1613,7 @@ BEGIN
   ELSIF old.rate IS NOT NULL AND rate IS NOT NULL THEN  -- the old rate may have used this second already
     tick := (date_part('epoch', @alkstore@._now())::bigint + 1) * rate;
   END IF;
-  IF concurrency IS NULL AND rate IS NULL  -- a queue with a shared limit keeps its row
-    AND NOT EXISTS (SELECT FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || _store_limit.queue)
-  THEN
+  IF concurrency IS NULL AND rate IS NULL THEN
     DELETE FROM @alkstore@._queue_limit l WHERE l.queue = _store_limit.queue;
   ELSE
     INSERT INTO @alkstore@._queue_limit AS l (queue, concurrency, rate, per_s, next_tick, held, inherited)
@@ -1656,16 +1654,19 @@ AS $$
 <<set_limit>>
 DECLARE
   queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
+  name text COLLATE "C";
   old @alkstore@._queue_limit%ROWTYPE;
 BEGIN
-  IF starts_with(queue, '__alkstore_shared_') THEN
+  IF @alkstore@._is_limit_setting(queue) THEN
     queue := @alkstore@._refuse_name('queue', queue);
   END IF;
   per_s := @alkstore@._check_limit(concurrency, rate, per_s);
 
   -- The first comparison takes no lock, so that processes that repeat the call at startup do not hold up claims.
   FOR is_locked IN 0..1 LOOP
-    SELECT * INTO old FROM @alkstore@._queue_limit l WHERE l.queue = set_limit.queue;
+    PERFORM FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_shared_' || set_limit.queue;
+    name := CASE WHEN FOUND THEN '__alkstore_plain_' || queue ELSE queue END;  -- see shared_limit.sql
+    SELECT * INTO old FROM @alkstore@._queue_limit l WHERE l.queue = name;
     IF (CASE WHEN old.inherited THEN coalesce(concurrency, rate) IS NULL
       ELSE (old.concurrency, old.rate, coalesce(old.per_s, 1)) IS NOT DISTINCT FROM (concurrency, rate, per_s) END)
     THEN
@@ -1674,13 +1675,14 @@ BEGIN
     PERFORM pg_advisory_xact_lock(@alkstore@._limit_key(set_limit.queue)) WHERE is_locked = 0;
   END LOOP;
   queue := @alkstore@._pin_shard(queue);
-  PERFORM @alkstore@._store_limit(queue, concurrency, rate, per_s, false, old);
+  PERFORM @alkstore@._store_limit(name, concurrency, rate, per_s, false, old);
+  PERFORM @alkstore@._merge_limits(queue) WHERE name <> queue;
   queue := @alkstore@._wake(queue);
   RETURN true;
 END $$;
 COMMENT ON FUNCTION @alkstore@.set_limit(text, bigint, bigint, bigint) IS
-'Replaces the limits of a queue. Claims enforce them, so they apply to all workers together. NULL (the default) means
-no limit, so a call with only `queue` removes both.
+'Replaces the limits of a queue, which cover its tenants'' jobs too. Claims enforce them, so they apply to all workers
+together. NULL (the default) means no limit, so a call with only `queue` removes both.
 
 - `queue`: the queue name. The prefix `<queue>/tenant=` sets the limits of each tenant of a queue that has none of its own.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
@@ -1694,23 +1696,40 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.set_limit(''emails'', concurrency => 3, rate => 100, per_s => 60);';
 
--- set_shared_limit limits a base queue and all its tenants together, and _admit_shared enforces that limit.
+-- A base queue shares its limit with its tenants, and _admit_shared enforces it on their claims. set_shared_limit stores a second one.
 --
 -- Changes: _queue_limit, and the column slot in _job.
--- Locks: the same as set_limit on the base queue. Under a shared limit, a tenant's claim takes the base queue's advisory lock before
+-- Locks: the same as set_limit on the base queue. Under that queue's limit, a tenant's claim takes its advisory lock before
 --   its own (admit.sql). A transaction can therefore claim from any number of tenants, in any order.
 --
--- A shared limit is the row `__alkstore_shared_<queue>` of _queue_limit. It works like any other row, so a claim reads at most the
--- claims in `held`, however many tenants there are. The base queue has a row too, without values unless it has limits of its own.
--- That row sends its claims to the slow path, so that claims on other queues need not look for a shared limit.
+-- Claims read only the base queue's row of _queue_limit, and at most the claims in its `held`, however many tenants there are.
+-- While the queue has a second limit, the rows `__alkstore_shared_<queue>` and `__alkstore_plain_<queue>` keep the two settings,
+-- and the queue's row has the lower concurrency and the slower rate. Rates are spread evenly, so the slower one implies the other.
 
--- The name of the row whose limits the queue would share. NULL for the tenant for notices.
+-- The base queue whose limits a tenant shares. NULL for a base queue, and for the tenant for notices.
 CREATE OR REPLACE FUNCTION @alkstore@._shared_name(queue text) RETURNS text
 LANGUAGE sql IMMUTABLE
 AS $$
   SELECT CASE WHEN substr(queue, strpos(queue, '/tenant=')) <> '/tenant=__alkstore_notices'
-    THEN '__alkstore_shared_' || split_part(queue, '/tenant=', 1) END
+    THEN nullif(split_part(queue, '/tenant=', 1), queue) END
 $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@._is_limit_setting(name text) RETURNS boolean
+LANGUAGE sql IMMUTABLE
+AS $$ SELECT starts_with(name, '__alkstore_shared_') OR starts_with(name, '__alkstore_plain_') $$;
+
+-- Stores the stricter values of both settings in the queue's row. FOR SHARE makes a call with an older snapshot fail with 40001.
+CREATE OR REPLACE FUNCTION @alkstore@._merge_limits(base text) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  PERFORM @alkstore@._store_limit(base, m.concurrency, m.rate, m.per_s, false, (SELECT l.whole FROM @alkstore@._find_limit(base) l))
+  FROM (SELECT) one LEFT JOIN (
+    SELECT min(s.concurrency) OVER () AS concurrency, s.rate, s.per_s
+    FROM (
+      SELECT * FROM @alkstore@._queue_limit l WHERE l.queue IN ('__alkstore_shared_' || base, '__alkstore_plain_' || base) FOR SHARE) s
+    ORDER BY s.rate::numeric / s.per_s, s.queue DESC LIMIT 1) m ON true;
+END $$;
 
 CREATE OR REPLACE FUNCTION @alkstore@.set_shared_limit(
   queue text, concurrency bigint DEFAULT NULL, rate bigint DEFAULT NULL, per_s bigint DEFAULT NULL)
@@ -1721,10 +1740,10 @@ AS $$
 <<set_shared_limit>>
 DECLARE
   queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
-  name text COLLATE "C" := @alkstore@._shared_name(queue);
+  name text COLLATE "C" := '__alkstore_shared_' || queue;
   old @alkstore@._queue_limit%ROWTYPE;
 BEGIN
-  IF starts_with(queue, '__alkstore_shared_') THEN
+  IF @alkstore@._is_limit_setting(queue) THEN
     queue := @alkstore@._refuse_name('queue', queue);
   ELSIF strpos(queue, '/tenant=') > 0 THEN
     RAISE EXCEPTION 'invalid_option: a shared limit requires a base queue, without /tenant= in its name'
@@ -1740,20 +1759,19 @@ BEGIN
     PERFORM pg_advisory_xact_lock(@alkstore@._limit_key(set_shared_limit.queue)) WHERE is_locked = 0;
   END LOOP;
   queue := @alkstore@._pin_shard(queue);
+  PERFORM @alkstore@._store_limit('__alkstore_plain_' || l.queue, l.concurrency, l.rate, l.per_s, false, NULL)
+  FROM @alkstore@._queue_limit l WHERE l.queue = set_shared_limit.queue AND old.queue IS NULL;
   PERFORM @alkstore@._store_limit(name, concurrency, rate, per_s, false, old);
-  -- The update makes a set_limit with an older snapshot fail with 40001. That call would decide wrongly whether to keep the row.
-  INSERT INTO @alkstore@._queue_limit AS l (queue, per_s, next_tick, held) VALUES (set_shared_limit.queue, 1, 0, '{}')
-  ON CONFLICT ON CONSTRAINT _queue_limit_pkey DO UPDATE SET per_s = l.per_s;
+  PERFORM @alkstore@._merge_limits(queue);
   IF concurrency IS NULL AND rate IS NULL THEN
-    DELETE FROM @alkstore@._queue_limit l WHERE l.queue = set_shared_limit.queue AND l.concurrency IS NULL AND l.rate IS NULL;
+    DELETE FROM @alkstore@._queue_limit l WHERE l.queue = '__alkstore_plain_' || set_shared_limit.queue;
   END IF;
   queue := @alkstore@._wake(queue);
   RETURN true;
 END $$;
 COMMENT ON FUNCTION @alkstore@.set_shared_limit(text, bigint, bigint, bigint) IS
-'Replaces the limits that a queue shares with all its tenants, except the tenant for
-notices. A claim must pass both these limits and those of `set_limit`. NULL (the default) means no limit, so a
-call with only `queue` removes both.
+'Replaces a second set of limits for a queue and its tenants, which `set_limit` does not change. The lower concurrency
+and the slower rate apply. NULL (the default) means no limit, so a call with only `queue` removes both.
 
 - `queue`: the name of a base queue.
 - `concurrency`: the maximum number of valid claims at one time, from 1 to 1000.
@@ -1783,8 +1801,8 @@ BEGIN
     true);
 END $$;
 
--- Does the work of _admit (admit.sql) under a shared limit. `shared_row` and `shared_held` are to that limit what `limit_row` and
--- `held` are to the queue's own. Where the queue has none, those two get the shared values, because they also mark the jobs as limited.
+-- Does the work of _admit (admit.sql) for a tenant of a limited queue. `shared_row` and `shared_held` are to that limit what `limit_row`
+-- and `held` are to the tenant's own. Where the tenant has none, those two get the shared values, because they also mark the jobs as limited.
 CREATE OR REPLACE FUNCTION @alkstore@._admit_shared(
   queue text, capacity bigint, INOUT wanted bigint, INOUT limit_row tid, INOUT shared_row tid,
   OUT moment timestamptz, OUT held bigint[], OUT shared_held bigint[], OUT reason text)
@@ -1792,7 +1810,6 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   base text := @alkstore@._base_queue(queue);
-  name text := @alkstore@._shared_name(queue);
   asked bigint := wanted;
   shared @alkstore@._queue_limit%ROWTYPE;
   own @alkstore@._queue_limit%ROWTYPE;
@@ -1804,7 +1821,7 @@ BEGIN
   wanted := 0::bigint;
   moment := @alkstore@._now();
   SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
-  IF capacity = 0 OR shared.queue = name AND @alkstore@._opens_at(shared) > moment THEN
+  IF capacity = 0 OR shared.queue = base AND @alkstore@._opens_at(shared) > moment THEN
     reason := CASE capacity WHEN 0 THEN 'capacity' ELSE 'shared_limit' END;
     RETURN;
   ELSIF limit_row IS NOT NULL THEN
@@ -1824,7 +1841,7 @@ BEGIN
   END IF;
 
   -- A tenant's row is usually up to date. Then _admit would only repeat the checks above before it calls _allowance.
-  IF queue <> base AND limit_row IS NOT NULL AND pg_try_advisory_xact_lock(@alkstore@._limit_key(queue)) THEN
+  IF limit_row IS NOT NULL AND pg_try_advisory_xact_lock(@alkstore@._limit_key(queue)) THEN
     SELECT * INTO own FROM @alkstore@._queue_limit q WHERE q.ctid = limit_row;
     SELECT * INTO of_prefix FROM @alkstore@._queue_limit q WHERE q.queue = base || '/tenant=';
     is_current := own.queue = queue AND NOT @alkstore@._is_outdated(own, of_prefix);
@@ -1845,8 +1862,8 @@ BEGIN
     FROM @alkstore@._admit(queue, capacity, asked, limit_row) a;
   END IF;
   SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
-  IF shared.queue IS DISTINCT FROM name THEN
-    shared_row := (SELECT q.place FROM @alkstore@._find_limit(name) q);
+  IF shared.queue IS DISTINCT FROM base THEN
+    shared_row := (SELECT q.place FROM @alkstore@._find_limit(base) q);
     SELECT * INTO shared FROM @alkstore@._queue_limit q WHERE q.ctid = shared_row;
   END IF;
   IF wanted > 0 AND shared_row IS NOT NULL THEN
@@ -4358,7 +4375,7 @@ AS $$
     OR unique_key IS NOT NULL
     OR serial_key IS NOT NULL
     OR gated  -- it has children
-    OR prefetches AND max_attempts = 1  -- a crash could use up its only attempt before it starts
+    OR prefetches AND max_attempts - attempts + released = 1  -- a crash could use up its last attempt before it starts
 $$;
 
 -- A scan is long if it reads more than 3 pages for each job, plus a margin of 25 for each queue (walk.sql).
@@ -4682,10 +4699,11 @@ BEGIN
       WHERE f.queue = _choose.queue AND f.serial_key = l.serial_key AND f.turn < 2
       ORDER BY f.turn, f.job_id
       LIMIT 1))),
-    array_agg(l.id) FILTER (WHERE l.gated), keys_may_wait AND min(l.max_attempts) > 1
+    array_agg(l.id) FILTER (WHERE l.gated), keys_may_wait AND min(l.attempts_left) > 1
   INTO free, keyed, can_all_start, parents, can_all_wait
   FROM (
-    SELECT j.id, j.serial_key, j.gated, j.max_attempts, j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
+    SELECT j.id, j.serial_key, j.gated, j.max_attempts - j.attempts + j.released AS attempts_left,
+      j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key,
       @alkstore@._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone
     FROM @alkstore@._job j WHERE j.id = ANY (picked)
     FOR UPDATE SKIP LOCKED) l;
@@ -4793,7 +4811,7 @@ BEGIN
         FROM (
           SELECT j.id, row_number() OVER (ORDER BY -j.priority, j.run_at, j.id) AS position,
             @alkstore@._runs_alone(j.lapsed, j.claim_expires_at, j.attempts, j.released, j.max_attempts) AS alone,
-            (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts > 1 AS may_wait,
+            (j.serial_key IS NULL OR keys_may_wait) AND j.max_attempts - j.attempts + j.released > 1 AS may_wait,
             j.unique_key IS NOT NULL OR j.serial_key IS NOT NULL AS has_key
           FROM @alkstore@._job j WHERE j.id = ANY (picked)) p) f
       WINDOW line AS (ORDER BY f.position)) c;
@@ -5373,7 +5391,7 @@ for the job''s visibility timeout. If the lease expires, any worker can claim th
 
 Returns one `claimed_job` row for each job, and no rows if no job is ready. Jobs that other transactions have locked
 are skipped. A job that must run `alone` is always returned by itself. A queue''s limits can reduce the number of
-jobs; see `set_limit` and `set_shared_limit`.
+jobs; see `set_limit`.
 
 Errors: AK001 invalid_name.
 
@@ -5602,7 +5620,7 @@ the worker could not start in time. The call never waits for another claim on a 
 This call is specialized. Most workers use `claim_next`, which also serves tenants.
 
 - `queue`, `worker_id`, `n`: the same as in `claim`.
-- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or only one attempt, or whose queue
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key` or one attempt left, or whose queue
   has a limit, are claimed only among the first `capacity` jobs. Default: `n`.
 - `idle`: whether the worker has no other jobs. Only then does it get a job that must run `alone`. Default: true.
 - `instance`, `request`: an optional name for this call, which `find_claims` takes if the reply is lost. `instance` is
@@ -5657,7 +5675,7 @@ at most one job for each key. If the worker crashes, all those keys are blocked 
 This call is specialized. Most workers use `claim_next`, which has the option `prefetch_keys`.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
-- `capacity`: how many jobs the worker can start now. Jobs that have only one attempt, or whose queue has a limit, are
+- `capacity`: how many jobs the worker can start now. Jobs that have one attempt left, or whose queue has a limit, are
   claimed only among the first `capacity` jobs. Default: `n`.
 
 Returns `claim_result` rows, as `claim_with_capacity` does.
@@ -6505,23 +6523,20 @@ DECLARE
   claimed_s bigint;
   created timestamptz;
   charged text[];
-  owners text[];  -- the queues whose advisory locks guard those rows
   reason text := @alkstore@._cut(error);
 BEGIN
   SELECT date_part('epoch', j.claimed_at)::bigint, j.created_at INTO claimed_s, created FROM @alkstore@._job j WHERE j.id = _decline.job_id;
   -- Only a limit's latest charge can be undone, and the charges of one second are interchangeable. Refunding an earlier second
   -- would add its allowance to a later one.
-  SELECT array_agg(l.queue), array_agg(CASE l.queue WHEN _decline.queue THEN l.queue ELSE @alkstore@._base_queue(_decline.queue) END)
-  INTO charged, owners
-  FROM @alkstore@._queue_limit l
+  SELECT array_agg(l.queue) INTO charged FROM @alkstore@._queue_limit l
   WHERE l.queue IN (_decline.queue, @alkstore@._shared_name(_decline.queue)) AND (l.next_tick - l.per_s) / l.rate = claimed_s;
   IF charged IS NOT NULL THEN
-    IF NOT (SELECT bool_and(@alkstore@._take_turn(o.name, false)) FROM unnest(owners) o (name)) THEN
+    IF NOT (SELECT bool_and(@alkstore@._take_turn(o.name, false)) FROM unnest(charged) o (name)) THEN
       RETURN 'locked';
     END IF;
     UPDATE @alkstore@._queue_limit l SET next_tick = l.next_tick - l.per_s, reopens_at = least(l.reopens_at, claimed_s)
     WHERE l.queue = ANY (charged) AND (l.next_tick - l.per_s) / l.rate = claimed_s;
-    PERFORM @alkstore@._wake(o.name) FROM unnest(owners) o (name);  -- any tenant may use a shared allowance
+    PERFORM @alkstore@._wake(o.name) FROM unnest(charged) o (name);  -- any tenant may use a shared allowance
   END IF;
   UPDATE @alkstore@._job j SET retry_error = coalesce(reason, j.retry_error), tracked = true WHERE j.id = _decline.job_id;
   DELETE FROM @alkstore@._status s  -- an ID can repeat (core/sequences.sql)
@@ -11172,7 +11187,7 @@ BEGIN
   taken := cardinality(picked.ids);
   IF taken > 0 THEN
     IF shared_row IS NOT NULL THEN
-      PERFORM @alkstore@._record_admitted(@alkstore@._shared_name(base), moment, shared_held, picked.ids, shared_row);
+      PERFORM @alkstore@._record_admitted(base, moment, shared_held, picked.ids, shared_row);
     END IF;
     IF admitted.limit_rows IS NOT NULL THEN
       PERFORM @alkstore@._charge_shares(
@@ -11246,14 +11261,10 @@ BEGIN
     SELECT u.name, l.* FROM (SELECT unnest(names)) u (name)
     LEFT JOIN LATERAL @alkstore@._find_limit(u.name) l ON true
   LOOP
-    IF own.name = base THEN
-      EXIT WHEN coalesce(own.concurrency, own.rate) IS NOT NULL;
-    ELSE
-      EXIT WHEN prefetches AND has_rate OR (own.concurrency, own.rate, own.per_s)
-        IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s);
-    END IF;
+    EXIT WHEN own.name <> base AND (prefetches AND has_rate OR (own.concurrency, own.rate, own.per_s)
+      IS DISTINCT FROM (of_prefix.concurrency, of_prefix.rate, of_prefix.per_s));
     i := i + 1;
-    CONTINUE WHEN coalesce(own.concurrency, own.rate) IS NULL;
+    CONTINUE WHEN own.name = base OR own.place IS NULL;  -- the caller applies the base queue's limit
     limit_rows[i] := own.place;
     -- While a short list leaves enough room, it does not matter which of its claims have ended.
     IF NOT has_rate AND cardinality(own.held) <= least(own.concurrency - shares[i], short_list) THEN
@@ -11406,7 +11417,7 @@ BEGIN
   IF @alkstore@._has_pauses() AND @alkstore@._is_paused(base) THEN
     RETURN;
   END IF;
-  PERFORM FROM @alkstore@._find_limit('__alkstore_shared_' || base) l;
+  PERFORM FROM @alkstore@._find_limit(base) l;
   is_shared := FOUND;
   IF is_shared AND NOT @alkstore@._take_turn(base, may_block) THEN  -- first, so that all workers use the same lane
     RETURN QUERY SELECT * FROM @alkstore@._stop_row(base, 'locked');
@@ -11497,7 +11508,7 @@ BEGIN
   jobs := missing;
   IF is_shared THEN
     SELECT l.whole, l.place, l.rate IS NOT NULL AS has_rate INTO shared
-    FROM @alkstore@._find_limit('__alkstore_shared_' || base) l;
+    FROM @alkstore@._find_limit(base) l;
     free := @alkstore@._allowance(shared.whole, CASE WHEN shared.has_rate THEN capacity END, @alkstore@._now());
     shared_row := shared.place;
     shared_held := free.held;
@@ -11588,7 +11599,7 @@ COMMENT ON FUNCTION @alkstore@.claim_next(text, text, bigint, bigint, boolean, t
 whose turn it is. Settle each job with the `queue` of its own row.
 
 - `queue`, `worker_id`, `n`, `idle`, `instance`, `request`: the same as in `claim_with_capacity`.
-- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, only one attempt or a rate limit
+- `capacity`: how many jobs the worker can start now. Jobs that have a `serial_key`, one attempt left or a rate limit
   are claimed only among the first `capacity` jobs. Default: `n`.
 - `prefetch_keys`: whether jobs with a `serial_key` may exceed the capacity. Default: false.
 
@@ -12852,13 +12863,17 @@ Example:
 CREATE OR REPLACE VIEW @alkstore@._jobs_by_retry AS
 SELECT j.queue, count(*) AS jobs FROM @alkstore@.jobs j WHERE j.attempts > j.released AND j.condition = 'delayed' GROUP BY j.queue;
 
--- The limits view shows the limits that set_limit has stored, and limit_usage shows whether they are holding jobs back. Both leave
--- out the rows of limits/shared_limit.sql, which shared_limits shows. `holders` adds the IDs of the claims' stand-ins
--- (queue/stand_ins.sql).
+-- The limits view shows the limits that set_limit has stored, and shared_limits those of set_shared_limit (limits/shared_limit.sql).
+-- limit_usage shows whether they are holding jobs back. `holders` adds the IDs of the claims' stand-ins (queue/stand_ins.sql).
+-- A range of names ends at the character after the underscore.
 CREATE OR REPLACE VIEW @alkstore@.limits AS
 SELECT l.queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
 FROM @alkstore@._queue_limit l
-WHERE NOT l.inherited AND coalesce(l.concurrency, l.rate) IS NOT NULL AND NOT starts_with(l.queue, '__alkstore_shared_');
+WHERE NOT l.inherited AND NOT starts_with(l.queue, '__alkstore_shared_') AND NOT starts_with(l.queue, '__alkstore_plain_')
+  AND NOT EXISTS (SELECT FROM @alkstore@._queue_limit s WHERE s.queue = '__alkstore_shared_' || l.queue)
+UNION ALL
+SELECT substr(l.queue, 18), l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END
+FROM @alkstore@._queue_limit l WHERE l.queue > '__alkstore_plain_' AND l.queue < '__alkstore_plain`';
 COMMENT ON VIEW @alkstore@.limits IS
 'Lists the queues that have a limit; see `set_limit`.
 
@@ -12872,93 +12887,73 @@ Example:
 -- The rate also counts as used up if the previous second's allowance was. Otherwise a busy queue would appear free at the start of
 -- each second. next_tick matters only after the clock has moved backward.
 -- The sorted subqueries stop at the first index entry; for EXISTS, the planner might scan the table.
+--
+-- The tenants' backlog counts only if the limit is used up, because the search may pass the jobs of paused tenants and, if no job is
+-- ready, the index entries of delayed ones. With IS NULL in place of coalesce, a planner without statistics would expect a single
+-- job, and sort the whole backlog.
+--
+-- left_out has the names as the keys of an object, so each job costs a binary search instead of a pass over an array.
+-- Testing it with IS NULL, or using NOT IN, would also lower the estimate and cause that sort.
 CREATE OR REPLACE VIEW @alkstore@.limit_usage AS
-SELECT
-  l.queue, u.slots_in_use, u.has_backlog,
-  CASE
-    WHEN u.has_backlog AND u.slots_in_use >= l.concurrency THEN 'concurrency'
-    WHEN u.has_backlog AND greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now) THEN 'rate'
-  END AS held_by
+SELECT l.queue, u.slots_in_use, b.has_backlog, CASE WHEN b.has_backlog THEN r.used_up END AS held_by
 FROM (
-  -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node.
-  SELECT q.*, q.held || ARRAY(SELECT -unnest(q.held)) AS holders, q.queue IN (SELECT p.queue FROM @alkstore@._paused_queue p)
-    OR split_part(q.queue, '/tenant=', 1) IN (SELECT p.queue FROM @alkstore@._paused_queue p) AS is_paused
+  -- A separate subquery, because Citus cannot correlate the coordinator's tables with the jobs on another node. Unlike
+  -- OFFSET 0, DISTINCT ON lets a condition on `queue` through.
+  SELECT DISTINCT ON (q.queue) q.*, q.held || ARRAY(SELECT -unnest(q.held)) AS holders, q.queue IN (SELECT p.queue FROM @alkstore@._paused_queue p)
+    OR split_part(q.queue, '/tenant=', 1) IN (SELECT p.queue FROM @alkstore@._paused_queue p) AS is_paused,
+    CASE WHEN strpos(q.queue, '/tenant=') = 0 THEN jsonb_build_object(q.queue || '/tenant=__alkstore_notices', true) || (
+      SELECT coalesce(jsonb_object_agg(p.queue, true), '{}') FROM @alkstore@._paused_queue p
+      WHERE p.queue >= q.queue || '/tenant=' AND p.queue < q.queue || '/tenant>') END AS left_out
   FROM @alkstore@._current_limits q
-  WHERE coalesce(q.concurrency, q.rate) IS NOT NULL AND NOT starts_with(q.queue, '__alkstore_shared_') OFFSET 0
+  WHERE NOT starts_with(q.queue, '__alkstore_shared_') AND NOT starts_with(q.queue, '__alkstore_plain_')
 ) l, (SELECT @alkstore@._now() AS now) clock, LATERAL (
-  SELECT
-    CASE WHEN l.concurrency IS NOT NULL THEN (
-      SELECT count(*) FROM @alkstore@._job j WHERE j.id = ANY (l.holders) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
-    END AS slots_in_use,
-    NOT l.is_paused AND coalesce(
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue = l.queue AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
-       ORDER BY -j.priority, j.run_at, j.id LIMIT 1),
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue = l.queue AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
-       ORDER BY j.due_at LIMIT 1),
-      false) AS has_backlog
-  OFFSET 0) u;
+  SELECT CASE WHEN l.concurrency IS NOT NULL THEN (
+    SELECT count(*) FROM @alkstore@._job j WHERE j.id = ANY (l.holders) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
+  END AS slots_in_use
+  OFFSET 0
+) u, LATERAL (
+  SELECT CASE
+    WHEN u.slots_in_use >= l.concurrency THEN 'concurrency'
+    WHEN greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now) THEN 'rate'
+  END AS used_up
+) r, LATERAL (
+  SELECT NOT l.is_paused AND coalesce(
+    (SELECT true FROM @alkstore@._job j
+     WHERE j.queue = l.queue AND j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+     ORDER BY -j.priority, j.run_at, j.id LIMIT 1),
+    (SELECT true FROM @alkstore@._job j
+     WHERE j.queue = l.queue AND NOT j.ready AND j.due_at <= clock.now AND (j.expires_at IS NULL OR j.expires_at >= clock.now)
+     ORDER BY j.due_at LIMIT 1),
+    CASE WHEN r.used_up IS NULL OR l.left_out IS NULL THEN false END,
+    (SELECT true FROM @alkstore@._job j
+     WHERE j.queue >= l.queue || '/tenant=' AND j.queue < l.queue || '/tenant>' AND l.left_out -> j.queue IS DISTINCT FROM 'true'
+       AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
+     ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
+    (SELECT true FROM @alkstore@._job j
+     WHERE j.queue >= l.queue || '/tenant=' AND j.queue < l.queue || '/tenant>' AND l.left_out -> j.queue IS DISTINCT FROM 'true'
+       AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
+     ORDER BY j.queue, j.due_at LIMIT 1),
+    false) AS has_backlog
+  OFFSET 0) b;
 COMMENT ON VIEW @alkstore@.limit_usage IS
 'Shows, for each queue that has a limit, whether the limit is holding jobs back. A tenant that has the limits of its
 prefix is listed from its first claim until a sweep finds it idle.
 
 - `queue`: the queue name.
 - `slots_in_use`: the number of valid claims that count toward `concurrency`. NULL without a concurrency limit.
-- `has_backlog`: true if a claim would find a job if the queue had no limit.
+- `has_backlog`: true if a claim would find a job if the queue had no limit. Its tenants'' jobs count while the limit is used up.
 - `held_by`: NULL without a backlog. Otherwise `concurrency` if all slots are in use, `rate` if the jobs allowed in this
   second or the previous one were all claimed, and NULL if workers are not reaching the limits.
 
 Example:
   SELECT queue, slots_in_use, held_by FROM alkstore.limit_usage;';
 
--- This works like limit_usage. It looks for a backlog only if a limit is used up, because the search may pass the jobs of paused
--- tenants and, if no job is ready, the index entries of delayed ones. With IS NULL in place of coalesce, a planner without statistics
--- would expect a single job, and sort the whole backlog.
---
--- left_out has the names as the keys of an object, so each job costs a binary search instead of a pass over an array.
--- Testing it with IS NULL, or using NOT IN, would also lower the estimate and cause that sort.
 CREATE OR REPLACE VIEW @alkstore@.shared_limits AS
-SELECT
-  l.base AS queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s, u.slots_in_use,
-  CASE
-    WHEN l.left_out -> l.base = 'true' OR (
-      u.slots_in_use >= l.concurrency OR greatest(l.reopens_at, l.next_tick / l.rate - 1) >= date_part('epoch', clock.now)) IS NOT TRUE
-    THEN NULL
-    WHEN coalesce(
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue = l.base
-         AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
-       ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue = l.base
-         AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
-       ORDER BY j.queue, j.due_at LIMIT 1),
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>'
-         AND l.left_out -> j.queue IS DISTINCT FROM 'true'
-         AND j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
-       ORDER BY j.queue, -j.priority, j.run_at, j.id LIMIT 1),
-      (SELECT true FROM @alkstore@._job j
-       WHERE j.queue >= l.base || '/tenant=' AND j.queue < l.base || '/tenant>'
-         AND l.left_out -> j.queue IS DISTINCT FROM 'true'
-         AND NOT j.ready AND j.due_at <= clock.now AND coalesce(j.expires_at >= clock.now, true)
-       ORDER BY j.queue, j.due_at LIMIT 1))
-    THEN CASE WHEN u.slots_in_use >= l.concurrency THEN 'concurrency' ELSE 'rate' END
-  END AS held_by
-FROM (
-  SELECT q.*, q.held || ARRAY(SELECT -unnest(q.held)) AS holders, jsonb_build_object(q.base || '/tenant=__alkstore_notices', true) || (
-    SELECT coalesce(jsonb_object_agg(p.queue, true), '{}') FROM @alkstore@._paused_queue p
-    WHERE p.queue >= q.base AND p.queue < q.base || '/tenant>') AS left_out
-  FROM (
-    SELECT substr(s.queue, 19) AS base, s.concurrency, s.rate, s.per_s, s.next_tick, s.held, s.reopens_at
-    FROM @alkstore@._queue_limit s WHERE s.queue > '__alkstore_shared_' AND s.queue < '__alkstore_shared`') q  -- the character after _
-  OFFSET 0
-) l, (SELECT @alkstore@._now() AS now) clock, LATERAL (
-  SELECT CASE WHEN l.concurrency IS NOT NULL THEN (
-    SELECT count(*) FROM @alkstore@._job j WHERE j.id = ANY (l.holders) AND j.claim_expires_at >= clock.now AND j.slot IS NOT FALSE)
-  END AS slots_in_use
-  OFFSET 0) u;
+WITH s AS MATERIALIZED (
+  SELECT substr(l.queue, 19) AS queue, l.concurrency, l.rate, CASE WHEN l.rate IS NOT NULL THEN l.per_s END AS per_s
+  FROM @alkstore@._queue_limit l WHERE l.queue > '__alkstore_shared_' AND l.queue < '__alkstore_shared`')
+SELECT s.*, u.slots_in_use, u.held_by
+FROM s JOIN @alkstore@.limit_usage u USING (queue) WHERE u.queue = ANY (ARRAY(SELECT o.queue FROM s o));
 COMMENT ON VIEW @alkstore@.shared_limits IS
 'Lists the limits that queues share with their tenants; see `set_shared_limit`.
 
@@ -13265,7 +13260,7 @@ Example:
 --   has ever checked in, the claims that used it up are the only sign of a worker, and they suffice. The test for a running job
 --   comes last, because it counts all jobs.
 -- - Workers check in for the base queue, and its tenants share their handlers. A tenant can use only the idle ones besides its own.
--- - A row with `shared` set stands for a base queue and its tenants, and has the values of their shared limit.
+-- - A base queue's row stands for its tenants too. `shared` says that its values are those of set_shared_limit.
 --
 -- It reads only public views, because front.sql copies its definition to the router. There it sees a worker's handlers on all shards.
 CREATE OR REPLACE VIEW @alkstore@._held_queues AS
@@ -13274,27 +13269,27 @@ WITH staff AS (
   FROM (SELECT w.queue, w.busy, w.handlers - sum(w.busy) OVER (PARTITION BY w.worker_id) AS idle FROM @alkstore@.workers w) w
   GROUP BY w.queue),
 -- Citus cannot plan activity beside a job table, unless it is materialized.
-checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, '/tenant=', 1) FROM @alkstore@.activity a)
-SELECT u.queue, l.concurrency, l.rate, l.per_s, false AS shared
+checked_in AS MATERIALIZED (SELECT DISTINCT split_part(a.queue, '/tenant=', 1) FROM @alkstore@.activity a),
+settings AS (
+  SELECT s.*, s.concurrency = min(s.concurrency) OVER w AS is_lowest, s.rate::numeric / s.per_s = min(s.rate::numeric / s.per_s) OVER w AS is_slowest
+  FROM (
+    SELECT l.queue, l.concurrency, l.rate, l.per_s, false AS shared FROM @alkstore@.limits l
+    UNION ALL SELECT l.queue, l.concurrency, l.rate, l.per_s, true FROM @alkstore@.shared_limits l) s
+  WINDOW w AS (PARTITION BY s.queue))
+SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
 FROM (
   SELECT u.*, split_part(u.queue, '/tenant=', 1) AS base,
-    CASE WHEN u.queue IN (SELECT o.queue FROM @alkstore@.limits o) THEN u.queue ELSE split_part(u.queue, '/tenant=', 1) || '/tenant=' END AS source
-  FROM @alkstore@.limit_usage u WHERE u.has_backlog) u
-JOIN @alkstore@.limits l ON l.queue = u.source
+    CASE WHEN u.queue IN (SELECT o.queue FROM settings o) THEN u.queue ELSE split_part(u.queue, '/tenant=', 1) || '/tenant=' END AS source
+  FROM @alkstore@.limit_usage u) u
+JOIN settings l ON l.queue = u.source
 LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
-WHERE u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
-  OR u.held_by = 'rate' AND (
+WHERE l.is_lowest AND (
+    u.has_backlog AND (u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency)
+    OR w.handlers >= l.concurrency AND u.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.ready > 0 AND NOT t.paused))
+  OR l.is_slowest AND u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL OR u.base NOT IN (TABLE checked_in)
-    OR u.queue IN (SELECT s.queue FROM @alkstore@.queue_stats s WHERE s.processing > 0))
-UNION ALL
-SELECT l.queue, l.concurrency, l.rate, l.per_s, true
-FROM @alkstore@.shared_limits l LEFT JOIN staff w ON w.queue = l.queue
-WHERE l.held_by = 'concurrency'
-  OR l.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (TABLE checked_in)
-    OR l.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.processing > 0))
-  OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM @alkstore@.queue_totals t WHERE t.ready > 0 AND NOT t.paused);
+    OR u.queue IN (SELECT unnest(ARRAY[s.queue, split_part(s.queue, '/tenant=', 1)]) FROM @alkstore@.queue_stats s WHERE s.processing > 0));
 
 -- Checks the version of an extension's dump when it is restored, and keeps the roles' grants in such dumps. A plain installation
 -- has these objects too, but does not need them, because its dumps contain all of its definitions.
@@ -13309,7 +13304,7 @@ LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS $$
 DECLARE
   -- Raise this only if an upgrade step converts rows, or removes something that a dump names. Additions leave a dump valid.
-  oldest_dump CONSTANT int[] := '{0,23,0}'::int[];
+  oldest_dump CONSTANT int[] := '{0,33,0}'::int[];
   dumped int[] := ARRAY[NEW.value / 1000000, NEW.value / 1000 % 1000, NEW.value % 1000]::int[];
   installed int[] := string_to_array(@alkstore@.version(), '.')::int[];
 BEGIN
@@ -14002,10 +13997,9 @@ command AS NOT MATERIALIZED (
   FROM (SELECT w.base AS queue, max(w.job_id) AS job_id, bool_or(w.queue <> w.base) AS has_tenants FROM work w GROUP BY w.base) w
 ),
 held AS MATERIALIZED (TABLE @alkstore@._held_queues),
--- The queues and tenants whose jobs a shared limit holds.
+-- The queues and tenants whose jobs the base queue's limit holds.
 sharing AS (
-  SELECT w.queue FROM work w
-  WHERE w.base IN (SELECT h.queue FROM held h WHERE h.shared) AND w.queue <> w.base || '/tenant=__alkstore_notices'
+  SELECT w.queue, h.shared FROM work w JOIN held h ON h.queue = w.base AND w.queue <> w.base || '/tenant=__alkstore_notices'
 ),
 -- A pause applies by name, even to an outbox, and is reported under the name that must be resumed.
 backlog AS (
@@ -14014,8 +14008,9 @@ backlog AS (
     CASE
       WHEN paused.queue IS NOT NULL THEN 'paused'
       WHEN l.queue IN (SELECT p.queue FROM @alkstore@._paused_queue p) THEN 'paused tenant'
-      WHEN l.queue IN (TABLE sharing) THEN 'held by limit shared'
-      WHEN l.queue IN (SELECT h.queue FROM held h) THEN 'held by limit'
+      WHEN l.queue IN (SELECT s.queue FROM sharing s WHERE s.shared) THEN 'held by limit shared'
+      WHEN l.queue IN (SELECT s.queue FROM sharing s) THEN 'held by limit'
+      WHEN l.queue IN (SELECT h.queue FROM held h) THEN 'held by limit tenant'
       WHEN l.base IN (SELECT w.base FROM work w WHERE w.processing > 0)
         OR l.base IN (SELECT w.queue FROM @alkstore@.workers w) OR l.queue IN (SELECT w.queue FROM @alkstore@.workers w) THEN 'falls behind'
       ELSE 'no worker'
@@ -14036,7 +14031,7 @@ behind AS (
     b.claimable || CASE b.claimable WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' ready to run' AS detail
   FROM (
     SELECT
-      b.base, b.state, CASE WHEN b.state IN ('paused tenant', 'held by limit') THEN b.queue ELSE b.base END AS queue,
+      b.base, b.state, CASE WHEN b.state IN ('paused tenant', 'held by limit tenant') THEN b.queue ELSE b.base END AS queue,
       min(b.since) AS since, sum(b.claimable) AS claimable, bool_or(b.queue <> b.base) AS has_tenants
     FROM backlog b GROUP BY 1, 2, 3) b
   LEFT JOIN served s ON s.queue = b.base, clock c
@@ -14153,8 +14148,9 @@ SELECT
   END
 FROM (
   SELECT
-    w.base AS queue, w.lost_worker, min(w.since) AS since, sum(w.claimable) AS claimable, bool_and(w.queue IN (TABLE sharing)) AS is_sharing,
-    bool_and(w.queue IN (SELECT h.queue FROM held h)) AS is_held, bool_or(w.queue <> w.base) AS has_tenants
+    w.base AS queue, w.lost_worker, min(w.since) AS since, sum(w.claimable) AS claimable,
+    bool_and(w.queue IN (SELECT s.queue FROM sharing s WHERE s.shared)) AS is_sharing,
+    bool_and(w.queue IN (SELECT h.queue FROM held h UNION SELECT s.queue FROM sharing s)) AS is_held, bool_or(w.queue <> w.base) AS has_tenants
   FROM work w WHERE w.lost_worker IS NOT NULL GROUP BY 1, 2) w
 GROUP BY w.queue
 UNION ALL
@@ -15430,6 +15426,26 @@ BEGIN
       (old.options ->> 'visibility_timeout_s')::bigint, (old.options ->> 'backoff_base_s')::bigint,
       (old.options ->> 'dead_letter_retention_s')::bigint,
       coalesce(old.options ->> 'unique_key', old.unique_key), old.options ->> 'serial_key');
+  END LOOP;
+END $$;
+
+-- Upgrade step from versions before 0.33.0, whose claims read a shared limit from its own row (limits/shared_limit.sql). The queue's
+-- row takes over the state of the slower rate, so that no job starts early.
+--
+-- Changes: _queue_limit, and the column slot in _job.
+DO $$
+DECLARE
+  shared record;
+BEGIN
+  IF (nullif(current_setting('alkstore.upgrade_from'), '')::int[] < '{0,33,0}') IS NOT TRUE THEN
+    RETURN;
+  END IF;
+  FOR shared IN SELECT substr(s.queue, 19) AS base, s.* FROM @alkstore@._queue_limit s WHERE starts_with(s.queue, '__alkstore_shared_') LOOP
+    PERFORM @alkstore@._store_limit('__alkstore_plain_' || l.queue, l.concurrency, l.rate, l.per_s, false, NULL)
+    FROM @alkstore@._queue_limit l WHERE l.queue = shared.base;
+    UPDATE @alkstore@._queue_limit l SET rate = shared.rate, per_s = shared.per_s, next_tick = shared.next_tick, reopens_at = shared.reopens_at
+    WHERE l.queue = shared.base AND coalesce(shared.rate * l.per_s <= l.rate * shared.per_s, l.rate IS NULL);
+    PERFORM @alkstore@._merge_limits(shared.base);
   END LOOP;
 END $$;
 

@@ -341,6 +341,8 @@ DROP VIEW IF EXISTS main.__alkstore_mark_batch;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_merge_histograms;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_merge_limits;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_merge_task_period;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_merge_tasks;
@@ -1498,11 +1500,14 @@ CREATE VIEW IF NOT EXISTS alkstore_set_limit(queue, concurrency, rate, per_s) AS
 CREATE TRIGGER IF NOT EXISTS __alkstore_set_limit_call INSTEAD OF INSERT ON alkstore_set_limit
 BEGIN
   INSERT INTO __alkstore_check_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
-  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN __alkstore_queue_limit l
-    ON l.queue = NEW.queue AND l.queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
+  SELECT RAISE(IGNORE) FROM (SELECT 1) LEFT JOIN (SELECT * FROM alkstore_limits WHERE queue = NEW.queue) l
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
     AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
-  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s) VALUES (NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s)
+  VALUES (
+    iif(EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue), '__alkstore_plain_', '') || NEW.queue,
+    NEW.concurrency, NEW.rate, NEW.per_s);
+  INSERT INTO __alkstore_merge_limits SELECT NEW.queue FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_check_limit(queue, concurrency, rate, per_s, shared) AS SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
@@ -1511,7 +1516,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_check_limit_call INSTEAD OF INSERT ON __
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue);
   SELECT RAISE(ABORT, 'AK001 invalid_name: queue must not start with the reserved prefix __alkstore_')
-  WHERE substr(NEW.queue, 1, 18) = '__alkstore_shared_';
+  WHERE NEW.queue GLOB '__alkstore_shared_*' OR NEW.queue GLOB '__alkstore_plain_*';
   SELECT RAISE(ABORT, 'AK003 invalid_option: a shared limit requires a base queue, without /tenant= in its name')
   WHERE NEW.shared AND instr(NEW.queue, '/tenant=');
   INSERT INTO __alkstore_check_option VALUES ('concurrency', NEW.concurrency, 1, 1000);
@@ -1526,8 +1531,13 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_store_limit_call INSTEAD OF INSERT ON __
 BEGIN
   INSERT INTO __alkstore_queue_limit(queue, concurrency, rate, per_s, next_tick, held)
   VALUES (NEW.queue, NEW.concurrency, NEW.rate, coalesce(NEW.per_s, 1), 0, (
-    SELECT json_group_array(id) FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-    WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL))
+    SELECT json_group_array(id) FROM (
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL
+      UNION ALL
+      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
+      WHERE queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>' AND queue <> NEW.queue || '/tenant=__alkstore_notices'
+        AND ready = 0 AND claim_expires_at IS NOT NULL AND NEW.concurrency IS NOT NULL AND NOT instr(NEW.queue, '/tenant='))))
   ON CONFLICT (queue) DO UPDATE SET
     concurrency = excluded.concurrency, rate = excluded.rate, per_s = excluded.per_s, held = excluded.held,
     next_tick = CASE
@@ -1540,8 +1550,7 @@ BEGIN
       WHEN rate = CAST(NEW.rate AS INTEGER) AND per_s = coalesce(CAST(NEW.per_s AS INTEGER), 1) THEN reopens_at
       ELSE (SELECT now FROM __alkstore_clock) + 1
     END;
-  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL
-    AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || NEW.queue);
+  DELETE FROM __alkstore_queue_limit WHERE queue = NEW.queue AND concurrency IS NULL AND rate IS NULL;
   DELETE FROM __alkstore_inherited_limit WHERE queue = NEW.queue;
   INSERT INTO __alkstore_inherited_limit(queue) SELECT queue FROM __alkstore_queue_limit WHERE queue = NEW.queue AND NEW.inherited;
 END;
@@ -1555,19 +1564,20 @@ BEGIN
   WHERE l.concurrency IS CAST(NEW.concurrency AS INTEGER) AND l.rate IS CAST(NEW.rate AS INTEGER)
     AND coalesce(l.per_s, 1) = coalesce(CAST(NEW.per_s AS INTEGER), 1);
   INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s)
-  VALUES ('__alkstore_shared_' || NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s);
-  -- The claims that are held now count too.
-  UPDATE __alkstore_queue_limit SET held = (
-    SELECT json_group_array(id) FROM (
-      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due WHERE queue = NEW.queue AND ready = 0 AND claim_expires_at IS NOT NULL
-      UNION ALL
-      SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
-      WHERE queue >= NEW.queue || '/tenant=' AND queue < NEW.queue || '/tenant>' AND queue <> NEW.queue || '/tenant=__alkstore_notices'
-        AND ready = 0 AND claim_expires_at IS NOT NULL))
-  WHERE queue = '__alkstore_shared_' || NEW.queue AND concurrency IS NOT NULL;
-  -- This adds or deletes the base queue's row without values.
-  INSERT INTO __alkstore_store_limit(queue)
-  SELECT NEW.queue WHERE NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL);
+  SELECT '__alkstore_plain_' || queue, concurrency, rate, per_s FROM alkstore_limits WHERE queue = NEW.queue
+  UNION ALL SELECT '__alkstore_shared_' || NEW.queue, NEW.concurrency, NEW.rate, NEW.per_s;
+  INSERT INTO __alkstore_merge_limits VALUES (NEW.queue);
+  DELETE FROM __alkstore_queue_limit WHERE queue = '__alkstore_plain_' || NEW.queue AND coalesce(NEW.concurrency, NEW.rate) IS NULL;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_merge_limits(queue) AS SELECT NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_merge_limits_call INSTEAD OF INSERT ON __alkstore_merge_limits
+BEGIN
+  INSERT INTO __alkstore_store_limit(queue, concurrency, rate, per_s)
+  SELECT NEW.queue, min(concurrency) OVER (), rate, per_s FROM (SELECT 1)
+  LEFT JOIN __alkstore_queue_limit ON queue IN ('__alkstore_shared_' || NEW.queue, '__alkstore_plain_' || NEW.queue)
+  ORDER BY 1.0 * rate / per_s NULLS LAST, queue DESC LIMIT 1;
 END;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS alkstore_enqueue (
@@ -1724,7 +1734,7 @@ SELECT
   j.created_at, j.lapsed AND j.attempts - j.released = j.max_attempts AS alone,
   (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) AS serial_key, j.attempts - j.released AS counted_attempt,
   iif(instr(j.queue, '/tenant=') AND EXISTS (
-      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = '__alkstore_shared_' || substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
+      SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)
         AND substr(j.queue, instr(j.queue, '/tenant=') + 8) <> '__alkstore_notices'),
     1, EXISTS (SELECT 1 FROM __alkstore_queue_limit l WHERE l.queue = j.queue)) AS limited
 FROM __alkstore_claimed c CROSS JOIN __alkstore_job_2 j ON j.id = c.job_id
@@ -1870,7 +1880,7 @@ BEGIN
   VALUES (NEW.queue, NEW.worker_id, NEW.now, coalesce((
     SELECT min(NEW.n, jobs) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))), NEW.n));
+      substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))), NEW.n));
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_record_admitted(queue, now) AS SELECT NULL, NULL WHERE 0;
@@ -1881,7 +1891,7 @@ BEGIN
   INSERT INTO __alkstore_charge_limit(now, queue) VALUES (NEW.now, NEW.queue);
   INSERT INTO __alkstore_charge_limit(now, queue)
   VALUES (NEW.now, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)));
+    substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)));
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_charge_limit(queue, now) AS SELECT NULL, NULL WHERE 0;
@@ -1898,7 +1908,7 @@ BEGIN
         WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= NEW.now
         UNION
         SELECT job_id FROM __alkstore_claimed)))
-  WHERE queue = NEW.queue AND coalesce(concurrency, rate) IS NOT NULL;
+  WHERE queue = NEW.queue;
 END;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_claim_limited INSTEAD OF INSERT ON __alkstore_claim
@@ -2028,7 +2038,7 @@ BEGIN
   VALUES (NEW.queue, NEW.worker_id, NEW.n, NEW.capacity, NEW.idle, NEW.keys_may_wait, NEW.capacity, (
     SELECT max(0, min(NEW.n, NEW.capacity, jobs)) FROM __alkstore_allowance
     WHERE queue = iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1))));
+      substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1))));
 END;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_offer_named INSTEAD OF INSERT ON __alkstore_offer
@@ -2081,7 +2091,7 @@ BEGIN
     NEW.queue, NEW.worker_id, iif(EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue = NEW.queue), 0, NEW.n),
     NEW.capacity, NEW.idle, NEW.keys_may_wait,
     iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-      '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)),
+      substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)),
     iif(instr(NEW.queue, '/tenant='), NULL, NEW.queue || '/tenant>'), now
   FROM __alkstore_clock WHERE NEW.takes_turns;
   SELECT RAISE(IGNORE) WHERE NEW.instance IS NULL OR NOT EXISTS (SELECT 1 FROM __alkstore_claimed);
@@ -2090,11 +2100,11 @@ BEGIN
   INSERT INTO __alkstore_add_receipt(instance, queue, request) VALUES (NEW.instance, NEW.queue, NEW.request);
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_one_attempt, is_serial) AS
+CREATE VIEW IF NOT EXISTS __alkstore_claimable(id, queue, priority, run_at, due_at, expires_at, alone, has_last_attempt, is_serial) AS
 SELECT
   id, queue, priority, run_at, due_at, expires_at,
   (lapsed = 1 OR claim_expires_at IS NOT NULL) AND attempts - released = max_attempts - 1,
-  max_attempts = 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
+  attempts - released = max_attempts - 1, (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id) IS NOT NULL
 FROM __alkstore_job_2 j INDEXED BY __alkstore_job_2_ready
 WHERE ready = 1;
 --> statement-breakpoint
@@ -2117,7 +2127,7 @@ BEGIN
           AND attempts - released = max_attempts - 1 AND due_at <= NEW.now)
       OR coalesce(NEW.allowed, NEW.n) > NEW.capacity AND EXISTS (
         SELECT 1 FROM (
-          SELECT CASE WHEN has_one_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
+          SELECT CASE WHEN has_last_attempt THEN 1 WHEN NOT NEW.keys_may_wait THEN is_serial END AS must_start FROM __alkstore_claimable
           WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
           ORDER BY priority DESC, run_at, id
           LIMIT NEW.n - NEW.capacity OFFSET NEW.capacity)
@@ -2126,7 +2136,7 @@ BEGIN
       SELECT coalesce(min(iif(alone AND position = 1 AND NEW.idle AND NEW.capacity > 0, 1, position - 1)), NEW.allowed, NEW.n)
       FROM (
         SELECT row_number() OVER (ORDER BY priority DESC, run_at, id) AS position, alone,
-          has_one_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
+          has_last_attempt OR is_serial AND NOT NEW.keys_may_wait AS must_start
         FROM __alkstore_claimable
         WHERE queue = NEW.queue AND due_at <= NEW.now AND (expires_at IS NULL OR expires_at >= NEW.now)
         ORDER BY priority DESC, run_at, id
@@ -2395,7 +2405,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_settle_decline INSTEAD OF INSERT ON __al
 BEGIN
   UPDATE __alkstore_queue_limit SET next_tick = next_tick - per_s, reopens_at = min(reopens_at, (next_tick - per_s) / rate)
   WHERE queue IN (NEW.queue, iif(substr(NEW.queue, instr(NEW.queue, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-    '__alkstore_shared_' || substr(NEW.queue, 1, instr(NEW.queue || '/tenant=', '/tenant=') - 1)))
+    substr(NEW.queue, 1, instr(NEW.queue, '/tenant=') - 1)))
     AND (next_tick - per_s) / rate = (SELECT claimed_at FROM __alkstore_job_2 WHERE id = NEW.job_id);
   UPDATE __alkstore_job_2 SET retry_error = coalesce(
     substr(CAST(iif(NEW.error = +CAST(NEW.error AS INTEGER), CAST(NEW.error AS INTEGER), NEW.error) AS TEXT), 1, 65536), retry_error)
@@ -2412,7 +2422,7 @@ BEGIN
   UPDATE __alkstore_queue_limit SET held = (SELECT json_group_array(DISTINCT iif(value = NEW.id, -value, value)) FROM json_each(held))
   WHERE queue IN (
       (SELECT queue FROM __alkstore_job_2 WHERE id = NEW.id),
-      (SELECT '__alkstore_shared_' || substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM __alkstore_job_2 WHERE id = NEW.id))
+      (SELECT substr(queue, 1, instr(queue, '/tenant=') - 1) FROM __alkstore_job_2 WHERE id = NEW.id))
     AND NEW.id IN (SELECT value FROM json_each(held));
   SELECT RAISE(IGNORE) WHERE changes() = 0 AND (SELECT serial_key FROM __alkstore_key WHERE id = NEW.id) IS NULL;
   INSERT INTO __alkstore_job_2 (
@@ -3190,7 +3200,7 @@ SELECT e.json, e.value, max((
     FROM __alkstore_current_limits l
     WHERE EXISTS (SELECT 1 FROM __alkstore_queue_limit) AND l.queue IN (e.value,
       iif(substr(e.value, instr(e.value, '/tenant=')) = '/tenant=__alkstore_notices', NULL,
-        '__alkstore_shared_' || substr(e.value, 1, instr(e.value || '/tenant=', '/tenant=') - 1)))), -99999999999))
+        substr(e.value, 1, instr(e.value, '/tenant=') - 1)))), -99999999999))
 FROM json_each e
 WHERE NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = e.value)
   AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue p WHERE p.queue = substr(e.value, 1, instr(e.value, '/tenant=') - 1));
@@ -3210,7 +3220,7 @@ BEGIN
     AND attempts - released < max_attempts AND (SELECT cancelled_at FROM __alkstore_batch WHERE id = j.id) IS NULL
     AND NOT EXISTS (SELECT 1 FROM __alkstore_paused_queue WHERE queue IN (j.queue, base))
     AND (queue = base || '/tenant=__alkstore_notices'
-      OR NOT EXISTS (SELECT 1 FROM __alkstore_allowance WHERE queue = '__alkstore_shared_' || base AND jobs < 1));
+      OR NOT EXISTS (SELECT 1 FROM __alkstore_allowance WHERE queue = base AND jobs < 1));
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_claim_job(id, queue, worker_id, now) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
@@ -3535,7 +3545,10 @@ BEGIN
 
   -- 2. Set the reason that stays if no queue is open.
   INSERT INTO __alkstore_set_claim_stop VALUES (CASE
-    WHEN NEW.wanted <= 0 THEN 'shared_limit'
+    WHEN NEW.wanted <= 0 THEN iif(
+      EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 1 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>')
+        OR EXISTS (SELECT 1 FROM __alkstore_job_2 WHERE ready = 0 AND queue >= NEW.shared || '/tenant=' AND queue < NEW.shared || '/tenant>'),
+      'shared_limit', 'limit')
     WHEN (
       SELECT scanned IS NOT NULL OR goal IS NOT NULL AND NEW.gave_up_at IS NOT NULL  -- an unfinished scan or search
       FROM __alkstore_turn WHERE queue = NEW.queue) THEN 'more'
@@ -5455,41 +5468,36 @@ CREATE VIEW IF NOT EXISTS __alkstore_jobs_by_retry AS
 SELECT queue, count(*) AS jobs FROM alkstore_jobs WHERE attempts > released AND condition = 'delayed' GROUP BY +queue;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_limits AS
-SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit
+SELECT queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s FROM __alkstore_queue_limit l
 WHERE queue NOT IN (SELECT queue FROM __alkstore_inherited_limit)
-  AND coalesce(concurrency, rate) IS NOT NULL AND substr(queue, 1, 18) <> '__alkstore_shared_';
+  AND queue NOT GLOB '__alkstore_shared_*' AND queue NOT GLOB '__alkstore_plain_*'
+  AND NOT EXISTS (SELECT 1 FROM __alkstore_queue_limit WHERE queue = '__alkstore_shared_' || l.queue)
+UNION ALL
+SELECT substr(queue, 18), concurrency, rate, iif(rate IS NULL, NULL, per_s) FROM __alkstore_queue_limit WHERE queue GLOB '__alkstore_plain_*';
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_limit_usage AS
-SELECT
-  queue, slots_in_use, has_backlog,
-  CASE WHEN has_backlog AND slots_in_use >= concurrency THEN 'concurrency' WHEN has_backlog AND is_rate_used THEN 'rate' END AS held_by
+SELECT queue, slots_in_use, has_backlog, iif(has_backlog, used_up, NULL) AS held_by
 FROM (
-  SELECT
-    l.queue, l.concurrency, max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
-    iif(l.concurrency IS NULL, NULL, (
-      SELECT count(*) FROM json_each(l.held) h
-      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use,
-    (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(l.queue)) AS has_backlog
-  FROM __alkstore_current_limits l, __alkstore_clock c
-  WHERE coalesce(l.concurrency, l.rate) IS NOT NULL AND substr(l.queue, 1, 18) <> '__alkstore_shared_');
+  SELECT *, CASE
+    WHEN (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(u.queue)) THEN 1
+    WHEN used_up IS NULL OR instr(queue, '/tenant=') THEN 0
+    ELSE EXISTS (
+      SELECT 1 FROM alkstore_active_tenants t WHERE t.queue = u.queue AND t.tenant_queue <> u.queue || '/tenant=__alkstore_notices')
+  END AS has_backlog
+  FROM (
+    SELECT *, CASE WHEN slots_in_use >= concurrency THEN 'concurrency' WHEN is_rate_used THEN 'rate' END AS used_up
+    FROM (
+      SELECT
+        l.queue, l.concurrency, max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
+        iif(l.concurrency IS NULL, NULL, (
+          SELECT count(*) FROM json_each(l.held) h
+          WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use
+      FROM __alkstore_current_limits l, __alkstore_clock c
+      WHERE l.queue NOT GLOB '__alkstore_shared_*' AND l.queue NOT GLOB '__alkstore_plain_*')) u);
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_shared_limits AS
-SELECT
-  queue, concurrency, rate, per_s, slots_in_use,
-  CASE WHEN (slots_in_use >= concurrency OR is_rate_used) AND EXISTS (
-    SELECT 1 FROM __alkstore_queues q
-    WHERE substr(q.queue, 1, instr(q.queue || '/tenant=', '/tenant=') - 1) = s.queue AND q.queue <> s.queue || '/tenant=__alkstore_notices'
-      AND (SELECT b.has_backlog FROM __alkstore_backlog_of b WHERE b.queues = json_array(q.queue)))
-  THEN iif(slots_in_use >= concurrency, 'concurrency', 'rate') END AS held_by
-FROM (
-  SELECT
-    substr(l.queue, 19) AS queue, l.concurrency, l.rate, iif(l.rate IS NULL, NULL, l.per_s) AS per_s,
-    max(l.reopens_at, l.next_tick / l.rate - 1) >= c.now AS is_rate_used,
-    iif(l.concurrency IS NULL, NULL, (
-      SELECT count(*) FROM json_each(l.held) h
-      WHERE (SELECT claim_expires_at FROM __alkstore_job_2 WHERE id = h.value) >= c.now)) AS slots_in_use
-  FROM __alkstore_queue_limit l, __alkstore_clock c
-  WHERE l.queue > '__alkstore_shared_' AND l.queue < '__alkstore_shared`') s;
+SELECT u.queue, concurrency, rate, iif(rate IS NULL, NULL, per_s) AS per_s, slots_in_use, held_by
+FROM __alkstore_queue_limit s CROSS JOIN alkstore_limit_usage u ON u.queue = substr(s.queue, 19) WHERE s.queue GLOB '__alkstore_shared_*';
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_queue_totals AS
 SELECT
@@ -5619,28 +5627,28 @@ WITH staff AS (
   SELECT queue, sum(max(idle + busy, 0)) AS handlers, sum(max(idle, 0)) AS idle
   FROM (SELECT queue, busy, handlers - sum(busy) OVER (PARTITION BY worker_id) AS idle FROM alkstore_workers)
   GROUP BY queue),
-running AS (
-  SELECT j.queue FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j
-  WHERE +j.id > 0 AND j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now)
-SELECT u.queue, l.concurrency, l.rate, l.per_s, 0 AS shared
+settings AS (
+  SELECT *, concurrency = min(concurrency) OVER w AS is_lowest, 1.0 * rate / per_s = min(1.0 * rate / per_s) OVER w AS is_slowest
+  FROM (
+    SELECT *, 0 AS shared FROM alkstore_limits
+    UNION ALL
+    SELECT substr(queue, 19), concurrency, rate, iif(rate IS NULL, NULL, per_s), 1 FROM __alkstore_queue_limit WHERE queue GLOB '__alkstore_shared_*')
+  WINDOW w AS (PARTITION BY queue))
+SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
-CROSS JOIN alkstore_limits l ON l.queue = iif(u.queue IN (SELECT queue FROM alkstore_limits), u.queue, u.base || '/tenant=')
+CROSS JOIN settings l ON l.queue = iif(u.queue IN (SELECT queue FROM settings), u.queue, u.base || '/tenant=')
 LEFT JOIN staff w ON w.queue = u.queue
 LEFT JOIN staff b ON b.queue = u.base AND u.base <> u.queue
-WHERE u.has_backlog AND (
-  u.held_by = 'concurrency' OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency
-  OR u.held_by = 'rate' AND (
+WHERE l.is_lowest AND (
+    u.has_backlog AND (u.slots_in_use >= l.concurrency OR w.handlers >= l.concurrency OR b.idle + u.slots_in_use >= l.concurrency)
+    OR w.handlers >= l.concurrency AND u.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused))
+  OR l.is_slowest AND u.held_by = 'rate' AND (
     w.queue IS NOT NULL OR b.queue IS NOT NULL
     OR u.base NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
-    OR u.queue IN (SELECT queue FROM running)))
-UNION ALL
-SELECT l.queue, l.concurrency, l.rate, l.per_s, 1
-FROM alkstore_shared_limits l LEFT JOIN staff w ON w.queue = l.queue
-WHERE l.held_by = 'concurrency'
-  OR l.held_by = 'rate' AND (
-    w.queue IS NOT NULL OR l.queue NOT IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM alkstore_activity)
-    OR l.queue IN (SELECT substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) FROM running))
-  OR w.handlers >= l.concurrency AND l.queue IN (SELECT t.queue FROM alkstore_queue_totals t WHERE t.ready > 0 AND NOT t.paused);
+    OR u.queue IN (
+      SELECT value FROM __alkstore_clock c CROSS JOIN __alkstore_job_2 j,
+        json_each(json_array(j.queue, substr(j.queue, 1, instr(j.queue, '/tenant=') - 1)))
+      WHERE +j.id > 0 AND j.claim_expires_at >= c.now AND coalesce(j.expires_at, c.now) >= c.now));
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_missing(kind, name) AS
 SELECT kind.key, name.value
@@ -5693,10 +5701,10 @@ FROM json_each(
   "__alkstore_inherit_limit", "__alkstore_jobs_by_claim", "__alkstore_jobs_by_death", "__alkstore_jobs_by_due",
   "__alkstore_jobs_by_error", "__alkstore_jobs_by_expiry", "__alkstore_jobs_by_queue_death", "__alkstore_jobs_by_retry",
   "__alkstore_jobs_by_serial_key", "__alkstore_jobs_by_stand_in", "__alkstore_keep_status", "__alkstore_mark_batch",
-  "__alkstore_merge_histograms", "__alkstore_merge_task_period", "__alkstore_merge_tasks", "__alkstore_missing",
-  "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of", "__alkstore_offer",
-  "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity", "__alkstore_percentile",
-  "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
+  "__alkstore_merge_histograms", "__alkstore_merge_limits", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
+  "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
+  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity",
+  "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
   "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
   "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
   "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
@@ -5774,14 +5782,14 @@ FROM json_each(
   "__alkstore_lead_schedules_call", "__alkstore_limits_delete_refused", "__alkstore_limits_insert_refused",
   "__alkstore_limits_update_refused", "__alkstore_live_job_details_delete_refused",
   "__alkstore_live_job_details_update_refused", "__alkstore_locks_delete_refused", "__alkstore_locks_insert_refused",
-  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_task_period_call",
-  "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call", "__alkstore_move_turn_call",
-  "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call", "__alkstore_offer_limited",
-  "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call", "__alkstore_pause_schedule_call",
-  "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call", "__alkstore_prune_check_ins_call",
-  "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call", "__alkstore_prune_locks_call",
-  "__alkstore_publish_call", "__alkstore_purge_history_call", "__alkstore_purge_range_call",
-  "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
+  "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_limits_call",
+  "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call",
+  "__alkstore_move_turn_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call",
+  "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
+  "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
+  "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call",
+  "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_purge_history_call",
+  "__alkstore_purge_range_call", "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
   "__alkstore_queue_settings_insert_refused", "__alkstore_queue_settings_update_refused",
   "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
   "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
@@ -5859,8 +5867,8 @@ held AS MATERIALIZED (SELECT queue, shared FROM __alkstore_held_queues),
 marked_work AS (
   SELECT
     queue, base, condition, worker_id, jobs, since, queue IN (SELECT queue FROM held) AS is_held,
-    base IN (SELECT queue FROM held WHERE shared) AND queue <> base || '/tenant=__alkstore_notices' AS is_sharing
-  FROM work
+    (SELECT max(shared) FROM held h WHERE h.queue = w.base AND w.queue <> w.base || '/tenant=__alkstore_notices') AS is_sharing
+  FROM work w
 ),
 command AS NOT MATERIALIZED (
   SELECT queue, iif(
@@ -5877,7 +5885,8 @@ backlog AS (
       WHEN paused IS NOT NULL THEN 'paused'
       WHEN queue IN (SELECT queue FROM __alkstore_paused_queue) THEN 'paused tenant'
       WHEN is_sharing THEN 'held by limit shared'
-      WHEN is_held THEN 'held by limit'
+      WHEN NOT is_sharing THEN 'held by limit'
+      WHEN is_held THEN 'held by limit tenant'
       WHEN base IN (SELECT base FROM work WHERE condition = 'processing')
         OR base IN (SELECT queue FROM alkstore_workers) OR queue IN (SELECT queue FROM alkstore_workers) THEN 'falls behind'
       ELSE 'no worker'
@@ -5901,7 +5910,7 @@ behind AS MATERIALIZED (
     iif(floods, 'flooding tenant', replace(replace(state, ' tenant', ''), ' shared', '')) AS finding
   FROM (
     SELECT
-      base, state, iif(floods OR state IN ('paused tenant', 'held by limit'), queue, base) AS subject, floods, total,
+      base, state, iif(floods OR state IN ('paused tenant', 'held by limit tenant'), queue, base) AS subject, floods, total,
       min(since) AS since, sum(jobs) AS jobs, max(queue <> base) AS has_tenants
     FROM flood WHERE floods OR NOT is_flooded GROUP BY 1, 2, 3)
   GROUP BY base, state
@@ -5976,8 +5985,8 @@ SELECT
     '-- start a worker, which will claim these jobs again:  ' || (SELECT m.line FROM command m WHERE m.queue = lost.queue))
 FROM (
   SELECT
-    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held) AS unheld,
-    sum(NOT is_sharing) AS unshared, sum(w.queue <> base) AS of_tenants
+    base AS queue, worker_id, sum(jobs) AS jobs, min(since) AS since, sum(NOT is_held AND is_sharing IS NULL) AS unheld,
+    sum(is_sharing IS NOT 1) AS unshared, sum(w.queue <> base) AS of_tenants
   FROM marked_work w WHERE condition = 'lapsed' GROUP BY base, worker_id ORDER BY base, worker_id) lost
 GROUP BY queue
 UNION ALL
@@ -6670,6 +6679,21 @@ FROM main.__alkstore_old_timer, main.__alkstore_clock
 WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER BY id;
 --> statement-breakpoint
 DROP TABLE main.__alkstore_old_timer;
+--> statement-breakpoint
+CREATE TABLE __alkstore_old_limit AS
+SELECT substr(queue, 19) AS base, rate, per_s, next_tick, reopens_at FROM main.__alkstore_queue_limit, main.alkstore_version v
+WHERE queue GLOB '__alkstore_shared_*' AND v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) < 33;
+--> statement-breakpoint
+INSERT INTO main.__alkstore_store_limit (queue, concurrency, rate, per_s)
+SELECT '__alkstore_plain_' || queue, concurrency, rate, per_s FROM main.__alkstore_queue_limit
+WHERE queue IN (SELECT base FROM main.__alkstore_old_limit);
+--> statement-breakpoint
+UPDATE main.__alkstore_queue_limit AS l SET rate = s.rate, per_s = s.per_s, next_tick = s.next_tick, reopens_at = s.reopens_at
+FROM main.__alkstore_old_limit s WHERE l.queue = s.base AND coalesce(s.rate * l.per_s <= l.rate * s.per_s, l.rate IS NULL);
+--> statement-breakpoint
+INSERT INTO main.__alkstore_merge_limits SELECT base FROM main.__alkstore_old_limit;
+--> statement-breakpoint
+DROP TABLE main.__alkstore_old_limit;
 --> statement-breakpoint
 DELETE FROM main.sqlite_sequence
 WHERE name = 'alkstore_enqueue' AND seq = 0

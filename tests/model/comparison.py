@@ -58,7 +58,7 @@ class Comparison(MachineBase):
         if not self.uses_limits:
             return
         queues = sorted(filter(self.model.current_limit, self.model.limits))
-        settings = sorted((queue, *limit) for queue, limit in self.model.own_limits().items())
+        settings = sorted((queue, *limit) for queue, limit in self.model.own_limits.items())
         self.assert_agree(settings, lambda driver: driver.limits())
         for driver in self.drivers:
             jobs = self.in_model_ids(driver, driver.jobs()) if driver.blocks_lazily else []
@@ -66,24 +66,17 @@ class Comparison(MachineBase):
             actual = driver.limit_usage()
             if driver.blocks_lazily:
                 has_backlog = {queue for queue, _, backlog, _ in actual if backlog}
-                seem_ready |= has_backlog & self.queues_of_waiting_parents()
-            expected = [(q, *self.model.limit_usage(q, q in seem_ready)) for q in queues]
+                parents = self.queues_of_waiting_parents()
+                seem_ready |= has_backlog & {*parents, *map(base_queue, parents)}
+            expected = [(q, *self.model.limit_usage(q, seem_ready)) for q in queues]
             assert actual == expected, (
                 f"{type(driver).__name__}: {actual}, but the model has {expected}"
             )
-            self.compare_shared_limits(driver, self.queues_that_seem_ready(jobs))
-
-    def compare_shared_limits(self, driver: Any, seem_ready: set[str]) -> None:
-        actual = driver.shared_limits()
-        if driver.blocks_lazily:
-            held = {queue for queue, *_, held_by in actual if held_by}
-            seem_ready |= {q for q in self.queues_of_waiting_parents() if base_queue(q) in held}
-        expected = [
-            self.model.shared_usage(q, seem_ready) for q in sorted(self.model.shared_limits)
-        ]
-        assert actual == expected, (
-            f"{type(driver).__name__}: {actual}, but the model has {expected}"
-        )
+            assert driver.shared_limits() == [
+                (queue, *self.model.shared_limits[queue], slots_in_use, held_by)
+                for queue, slots_in_use, _, held_by in expected
+                if queue in self.model.shared_limits
+            ]
 
     def compare_history(self) -> None:
         if not self.uses_settings:

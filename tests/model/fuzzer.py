@@ -542,10 +542,10 @@ def invariant_violations(driver: Postgres | Sqlite) -> Iterator[str]:
         if not schedule["spec"].startswith("@every") and schedule["next_run_at"] != first:
             yield f"calendar {schedule['name']!r:.300} is not due at its first run"
     limits = {queue: settings for queue, *settings in driver.limits()}
-    for queue, *_ in driver.limit_usage():
-        if queue not in limits and not (is_tenant(queue) and prefix(queue) in limits):
-            yield f"queue {queue!r:.300} has a limit that is neither its own nor its prefix's"
     shared = {queue: settings for queue, *settings, _, _ in driver.shared_limits()}
+    for queue, *_ in driver.limit_usage():
+        if queue not in limits | shared and not (is_tenant(queue) and prefix(queue) in limits):
+            yield f"queue {queue!r:.300} has a limit that is neither its own nor its prefix's"
     for queue in filter(is_tenant, shared):
         yield f"the tenant's queue {queue!r:.300} has a shared limit"
     for queue, settings in (*limits.items(), *shared.items()):

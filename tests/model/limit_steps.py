@@ -4,7 +4,7 @@ from __future__ import annotations
 
 from random import Random
 
-from tests.model.limits import Limit
+from tests.model.limits import Settings
 from tests.model.machine_base import OUTBOX_QUEUE, MachineBase
 from tests.model.tenants import covers, is_tenant
 
@@ -23,7 +23,7 @@ class LimitSteps(MachineBase):
 
     def set_limit(self, rng: Random, queue: str | None = None) -> None:
         queue = queue or self.choose_queue(rng)
-        concurrency, rate, per_s = self.choose_limit(rng, self.model.limits.get(queue), [queue])
+        concurrency, rate, per_s = self.choose_limit(rng, self.model.own_limits, queue)
         self.log_step(f"limit {queue} to {concurrency} at once and {rate} in {per_s} s")
         self.uses_limits = True
         expected = self.model.set_limit(queue, concurrency, rate, per_s)
@@ -33,8 +33,7 @@ class LimitSteps(MachineBase):
 
     def set_shared_limit(self, rng: Random) -> None:
         [queue] = rng.choices(("a", "B", OUTBOX_QUEUE, "a/tenant=", "a/tenant=x"), (20, 2, 1, 1, 1))
-        queues = [name for name in self.queues if covers(queue, name)]
-        settings = self.choose_limit(rng, self.model.shared_limits.get(queue), queues)
+        settings = self.choose_limit(rng, self.model.shared_limits, queue)
         self.log_step(f"set the shared limit of {queue} to {settings}")
         self.uses_limits = True
         self.assert_same_outcome(
@@ -42,16 +41,14 @@ class LimitSteps(MachineBase):
             lambda driver: driver.set_shared_limit(queue, *settings),
         )
 
-    def choose_limit(
-        self, rng: Random, old: Limit | None, queues: list[str]
-    ) -> tuple[int | None, int | None, int | None]:
+    def choose_limit(self, rng: Random, stored: dict[str, Settings], queue: str) -> Settings:
         concurrency, (rate, per_s) = rng.choice(CONCURRENCIES), rng.choice(RATES)
-        if old:
+        if old := stored.get(queue):
             if rng.random() < 0.4:
-                concurrency = old.concurrency
+                concurrency = old[0]
             if rng.random() < 0.4:
-                rate, per_s = old.rate, old.per_s
-        if any(claim[0] in queues and self.model.held(*claim) for claim in self.lapsed_claims):
+                rate, per_s = old[1:]
+        if any(covers(queue, claim[0]) and self.model.held(*claim) for claim in self.lapsed_claims):
             concurrency = None
         return concurrency, rate, per_s
 

@@ -6,6 +6,15 @@ import math
 from dataclasses import dataclass, field
 from fractions import Fraction
 
+Settings = tuple[int | None, int | None, int | None]  # concurrency, rate and per_s
+
+
+def stricter(*settings: Settings) -> Limit:
+    """Return the lowest concurrency with the slowest rate, or the first of equal rates."""
+    concurrency = min((each[0] for each in settings if each[0]), default=None)
+    rates = [(rate, per_s) for _, rate, per_s in settings if rate and per_s]
+    return Limit(concurrency, *min(rates, key=lambda each: Fraction(*each), default=(None, None)))
+
 
 @dataclass
 class Limit:
@@ -23,7 +32,7 @@ class Limit:
     claimed_at: list[int] = field(default_factory=list)
 
     @property
-    def settings(self) -> tuple[int | None, int | None, int | None]:
+    def settings(self) -> Settings:
         return self.concurrency, self.rate, self.per_s
 
     def replace(self, old: Limit, now: int) -> None:

@@ -14,7 +14,7 @@ from typing import Any
 
 from tests.model.history import NOTICE, Record, notice_payload
 from tests.model.job import CONDITIONS, Batch, Child, InvalidOption, Job, have_different_tasks
-from tests.model.limits import Limit
+from tests.model.limits import Limit, Settings, stricter
 from tests.model.requests import Requests
 from tests.model.status import ENDED_STATES, LOST, Status, first_line
 from tests.model.streams import Streams
@@ -54,8 +54,9 @@ class Model(Streams):
         # The first job and the key's last second, by queue and key.
         self.idempotency_keys: dict[tuple[str, str], tuple[int, int]] = {}
         self.first_payloads: dict[int, str] = {}  # As enqueued, by the ID of such a job.
-        self.limits: dict[str, Limit] = {}
-        self.shared_limits: dict[str, Limit] = {}  # By base queue.
+        self.limits: dict[str, Limit] = {}  # Those in force, and the tenants' copies.
+        self.own_limits: dict[str, Settings] = {}  # The rows of the view limits.
+        self.shared_limits: dict[str, Settings] = {}  # By base queue.
         self.history_s: dict[str, int | None] = {}
         self.notice_queues: dict[str, str | None] = {}
         self.history: dict[Record, int] = {}  # The last second in which each record is kept.
@@ -492,7 +493,8 @@ class Model(Streams):
         def misfit(job: Job, position: int) -> str | None:
             if job.suspected_poison(self.now):
                 return None if position == 0 and idle is not False and capacity else "alone"
-            may_wait = job.max_attempts > 1 and (prefetch_keys or job.serial_key is None)
+            is_last = job.attempts_used == job.max_attempts - 1
+            may_wait = not is_last and (prefetch_keys or job.serial_key is None)
             return None if may_wait or position < capacity else "capacity"
 
         if observed is not None:
@@ -872,28 +874,33 @@ class Model(Streams):
         self, queue: str, concurrency: int | None, rate: int | None, per_s: int | None
     ) -> bool:
         """Set the queue's own limits. Inherited ones can be replaced, but not removed."""
-        new = Limit(concurrency, rate, (per_s or 1) if rate else None)
-        changed = new.settings != self.own_limits().get(queue, NO_LIMIT)
-        if changed:
-            self.store_limit(queue, new)
-        return changed
+        return self.change_limit(self.own_limits, queue, (concurrency, rate, per_s))
+
+    def change_limit(self, stored: dict[str, Settings], queue: str, settings: Settings) -> bool:
+        concurrency, rate, per_s = settings
+        new = concurrency, rate, (per_s or 1) if rate else None
+        if new == stored.get(queue, NO_LIMIT):
+            return False
+        stored[queue] = new
+        if new == NO_LIMIT:
+            del stored[queue]
+        both = self.shared_limits.get(queue, NO_LIMIT), self.own_limits.get(queue, NO_LIMIT)
+        self.store_limit(queue, stricter(*both))
+        return True
 
     def store_limit(self, queue: str, new: Limit) -> None:
         new.replace(self.limits.pop(queue, Limit(*NO_LIMIT)), self.now)
         if new.settings != NO_LIMIT:
             self.limits[queue] = new
 
-    def own_limits(self) -> dict[str, tuple[int | None, int | None, int | None]]:
-        """Return the rows of the view limits."""
-        return {q: limit.settings for q, limit in self.limits.items() if not limit.inherited}
-
     def current_limit(self, queue: str) -> Limit | None:
         """Return the queue's own limits, or inherited ones that still equal those of its prefix."""
         return None if self.must_inherit(queue) else self.limits.get(queue)
 
     def lease_ends(self, queue: str) -> list[int]:
-        """Return the last second of each valid claim."""
-        ends = (job.claim_expires_at for job in self.occupants(queue))
+        """Return the last second of each valid claim that the queue's limit covers."""
+        jobs = (job for name in self.covered_queues(queue) for job in self.occupants(name))
+        ends = (job.claim_expires_at for job in jobs)
         return [end for end in ends if end is not None and end >= self.now]
 
     def opens_at(self, queue: str) -> int:
@@ -905,7 +912,7 @@ class Model(Streams):
         """Return the limits of a claim and their lease ends, by stopped_by, in its precedence."""
         limits = {}
         if limit := self.shared_limit(queue):
-            limits["shared_limit"] = limit, self.shared_lease_ends(base_queue(queue))
+            limits["shared_limit"] = limit, self.lease_ends(base_queue(queue))
         if limit := self.current_limit(queue):
             limits["limit"] = limit, self.lease_ends(queue)
         return limits
@@ -919,18 +926,20 @@ class Model(Streams):
     def charged_limits(self, queue: str) -> list[Limit]:
         return [limit for limit in (self.limits.get(queue), self.shared_limit(queue)) if limit]
 
-    def limit_usage(
-        self, queue: str, seems_ready: bool = False
-    ) -> tuple[int | None, bool, str | None]:
+    def limit_usage(self, queue: str, seem_ready: set[str]) -> tuple[int | None, bool, str | None]:
         """Return slots_in_use, has_backlog and held_by for a limited queue.
 
         As in next_due, a job that the next claim will dead-letter counts as a backlog. So does a
-        blocked job that the engine still shows as ready, which `seems_ready` reports.
+        blocked job that the engine still shows as ready, if its queue is in `seem_ready`.
         """
         limit, valid_claims = self.limits[queue], len(self.lease_ends(queue))
-        has_backlog = self.has_backlog(queue) or (seems_ready and not self.is_paused(queue))
-        held_by = limit.held_by(self.now, valid_claims) if has_backlog else None
-        return valid_claims if limit.concurrency else None, has_backlog, held_by
+        used_up = limit.held_by(self.now, valid_claims)
+        has_backlog = any(
+            self.has_backlog(name) or (name in seem_ready and not self.is_paused(name))
+            for name in (self.covered_queues(queue) if used_up else {queue})
+        )
+        slots_in_use = valid_claims if limit.concurrency else None
+        return slots_in_use, has_backlog, used_up if has_backlog else None
 
     def has_backlog(self, queue: str) -> bool:
         """Return True if a claim would find a job if the queue had no limit."""
@@ -943,32 +952,17 @@ class Model(Streams):
     ) -> bool:
         if is_tenant(queue):
             raise InvalidOption
-        new = Limit(concurrency, rate, (per_s or 1) if rate else None)
-        old = self.shared_limits.pop(queue, Limit(*NO_LIMIT))
-        new.replace(old, self.now)
-        if new.settings != NO_LIMIT:
-            self.shared_limits[queue] = new
-        return new.settings != old.settings
+        return self.change_limit(self.shared_limits, queue, (concurrency, rate, per_s))
 
     def shared_limit(self, queue: str) -> Limit | None:
-        is_exempt = tenant_of(queue) == NOTICE_TENANT
-        return None if is_exempt else self.shared_limits.get(base_queue(queue))
+        """Return the limit of a tenant's base queue."""
+        is_covered = is_tenant(queue) and tenant_of(queue) != NOTICE_TENANT
+        return self.limits.get(base_queue(queue)) if is_covered else None
 
-    def sharing_queues(self, base: str) -> set[str]:
-        return {q for q in self.occupied_queues(base) if self.shared_limit(q)}
-
-    def shared_lease_ends(self, base: str) -> list[int]:
-        return [end for queue in self.sharing_queues(base) for end in self.lease_ends(queue)]
-
-    def shared_usage(self, base: str, seem_ready: set[str]) -> tuple[Any, ...]:
-        """Return a row of the view shared_limits. For `seem_ready`, see limit_usage."""
-        limit, valid_claims = self.shared_limits[base], len(self.shared_lease_ends(base))
-        has_backlog = any(
-            self.has_backlog(queue) or (queue in seem_ready and not self.is_paused(queue))
-            for queue in self.sharing_queues(base)
-        )
-        held_by = limit.held_by(self.now, valid_claims) if has_backlog else None
-        return base, *limit.settings, valid_claims if limit.concurrency else None, held_by
+    def covered_queues(self, queue: str) -> set[str]:
+        """Return a limited queue and, for a base queue, the tenants that share its limit."""
+        tenants = () if is_tenant(queue) else self.occupied_queues(queue)
+        return {queue, *filter(self.shared_limit, tenants)}
 
     # -- Erasure
 
@@ -1010,8 +1004,8 @@ class Model(Streams):
             for record, until in self.history.items()
         }
         deleted += delete_keys(self.schedules, lambda name: owns(self.schedules[name].queue))
-        counted = [*self.own_limits(), *self.paused, *(row[0] for row in self.queue_settings())]
-        for settings in (self.limits, self.history_s, self.notice_queues):
+        counted = [*self.own_limits, *self.paused, *(row[0] for row in self.queue_settings())]
+        for settings in (self.limits, self.own_limits, self.history_s, self.notice_queues):
             delete_keys(settings, owns)
         delete_keys(self.notice_queues, lambda queue: owns(self.notice_queues[queue] or ""))
         delete_keys(self.requests, lambda key: owns(key[1]))
@@ -1032,7 +1026,7 @@ class Model(Streams):
 
     def must_inherit(self, queue: str) -> bool:
         """Return True for a tenant without limits of its own whose copy differs from its prefix."""
-        own = self.own_limits()
+        own = self.own_limits
         if not is_tenant(queue) or queue in own or queue == prefix(queue) + NOTICE_TENANT:
             return False
         copy = self.limits[queue].settings if queue in self.limits else NO_LIMIT
@@ -1041,7 +1035,7 @@ class Model(Streams):
     def inherit_limit(self, queue: str) -> None:
         """Create, update or delete a tenant's copy. Only a claim that would find a job does so."""
         if self.must_inherit(queue) and self.has_backlog(queue):
-            settings = self.own_limits().get(prefix(queue), NO_LIMIT)
+            settings = self.own_limits.get(prefix(queue), NO_LIMIT)
             self.store_limit(queue, Limit(*settings, inherited=True))
 
     def inherited_limits(self, queue: str) -> dict[str, Limit]:

@@ -83,6 +83,7 @@ TENANT_WEIGHTS = {
 }  # fmt: skip
 SHARED_LIMIT_WEIGHTS = TENANT_WEIGHTS | {
     "set_shared_limit": 14, "set_prefix_limit": 4, "claim": 6, "heartbeat": 2, "erase_tenant": 1,
+    "set_limit": 6,
     "sweep_expired": 2, "sweep_in_batches": 0, "pause_or_resume": 2, "set_history": 1,
     "cancel_claimed": 4,
 }  # fmt: skip
@@ -319,7 +320,7 @@ class StateMachine(
         for schedule in self.model.schedules.values():
             if schedule.next_run_at != NEVER:
                 add(schedule.next_run_at - 1, ("fire_schedules",), schedule.name)
-        for queue, limit in (*self.model.limits.items(), *self.model.shared_limits.items()):
+        for queue, limit in self.model.limits.items():
             if limit.next_start is not None:
                 add(limit.rate_opens_at - 1, ("claim", "claim"), queue)
         upcoming = [deadline for deadline in deadlines if deadline[0] >= self.model.now]

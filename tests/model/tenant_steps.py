@@ -90,7 +90,10 @@ class TenantSteps(ClaimSteps, LimitSteps):
             # Without capacity, a limited queue need not be examined any further.
             is_full = capacity is not None and len(rows) >= capacity and self.uses_limits
             is_paused = self.model.is_paused(queue)
-            assert is_full or is_paused or stopped_by in [r for _, r in rest.values()], seen
+            reasons = [reason for _, reason in rest.values()]
+            if rest[queue][1] == "limit":  # The base queue's limit stops all turns.
+                reasons.append("shared_limit")
+            assert is_full or is_paused or stopped_by in reasons, seen
             return False
         assert stopped_by is None if len(rows) == n else not waiting, f"{seen}; {waiting} wait"
         assert all(turns[name] >= max(turns.values()) - 1 for name in waiting), f"{seen}; {turns}"

@@ -57,6 +57,22 @@ $$;
 CREATE OR REPLACE FUNCTION alkstore_front.has_copied_settings(queue text) RETURNS boolean LANGUAGE sql
 AS $$ SELECT alkstore_front.is_spread(queue) OR alkstore_front.is_everywhere(queue) $$;
 
+-- Refuses a limit that would have to count the jobs of several shards. Versions before 0.33.0 accepted one on a spread queue.
+-- Workers repeat their limits at startup, so a call that changes nothing passes, and doctor reports the limit.
+CREATE OR REPLACE FUNCTION alkstore_front.check_limit(queue text, concurrency bigint, rate bigint, per_s bigint) RETURNS void LANGUAGE plpgsql
+AS $$
+BEGIN
+  IF coalesce(concurrency, rate) IS NULL OR NOT alkstore_front.has_copied_settings(queue) THEN
+    RETURN;
+  END IF;
+  PERFORM FROM alkstore.limits l
+  WHERE l.queue = $1 AND (l.concurrency, l.rate, coalesce(l.per_s, 1)) IS NOT DISTINCT FROM ($2, $3, coalesce($4, 1));
+  IF NOT FOUND THEN
+    RAISE EXCEPTION 'invalid_option: % is spread over several shards, which cannot share a limit', quote_literal(queue)
+      USING ERRCODE = 'AK003', HINT = 'Limit each tenant instead, or use a queue that is not spread.';
+  END IF;
+END $$;
+
 -- True for the prefix of a spread queue.
 CREATE OR REPLACE FUNCTION alkstore_front.has_copied_limits(queue text) RETURNS boolean LANGUAGE sql
 AS $$ SELECT CASE WHEN right(queue, 8) = '/tenant=' THEN alkstore_front.is_spread(left(queue, -8)) ELSE false END $$;

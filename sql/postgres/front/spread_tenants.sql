@@ -154,7 +154,7 @@ BEGIN
     FROM alkstore.shared_limits l WHERE spread AND l.queue = base
     UNION ALL
     SELECT format('%L has a limit, which cannot hold across shards', l.queue), format('alkstore.set_limit(%L)', l.queue)
-    FROM alkstore.limits l WHERE l.queue IN (base, notices) AND alkstore_front.is_everywhere(l.queue)
+    FROM alkstore.limits l WHERE l.queue IN (base, notices) AND (spread OR alkstore_front.is_everywhere(l.queue))
     UNION ALL
     SELECT format('%L sends its notices to %L, which would be on a different shard', s.queue, s.notice_queue),
       CASE WHEN spread AND strpos(s.notice_queue, '/tenant=') = 0 THEN format('alkstore_front.spread_notices(%L)', s.notice_queue)

@@ -40,6 +40,10 @@ AS $$
     unnest(alkstore_front.shards()) s
   WHERE alkstore_front.read_settings(s, q.queue) <> home GROUP BY q.queue
   UNION ALL
+  SELECT 'warning', 'shards disagree', q.queue, 'the queue''s limit covers only the jobs on its home shard',
+    '-- remove it with set_limit, and limit each tenant instead; or run alkstore_front.gather_tenants on the router'
+  FROM alkstore_front.spread_queues q, alkstore_front.on_shard_limits(alkstore_front.queue_shard(q.queue)) l WHERE l.queue = q.queue
+  UNION ALL
   (SELECT DISTINCT ON (q.queue) 'critical', 'misplaced tenant', q.queue,
      format('shard %s holds jobs that the router does not reach (tenant %s)', s, substr(t.queue, length(q.queue) + 9)),
      '-- run a worker directly on that shard, and give every router the same alkstore_front.shard and alkstore_front.spread_queues'

@@ -66,7 +66,7 @@ STEPS = [
     SETTINGS,
     SETTINGS,
     f"count(enqueue(q, '1')) {EACH}, generate_series(1, 4)",
-    "enqueue('b', '1') > 0, enqueue('a/tenant=1', '1') > 0, set_limit('b', 1)",
+    "enqueue('b', '1') > 0, enqueue('a/tenant=1', '1') > 0, set_limit('b/tenant=1', 1)",
     f"count(*) {EACH}, claim(q, 'w')",
     "resume('b'), resume('b'), pause('b/tenant=3'), set_limit('b/tenant=', 2)",
     "active_tenants('b', 'b/tenant=1', 4)",
@@ -187,6 +187,7 @@ def test_a_tenant_with_any_data_stays_on_its_shard(select: Select) -> None:
 def test_a_queue_is_not_spread_if_a_setting_cannot_hold(select: Select, shards: list[str]) -> None:
     for call, reason, undo in [
         ("set_shared_limit('b', 1)", "a shared limit", "set_shared_limit('b')"),
+        ("set_limit('b', 1)", "has a limit", "set_limit('b')"),
         (f"set_limit('{NOTICES}', 1)", "has a limit", f"set_limit('{NOTICES}')"),
         ("set_dead_notice('b', 'b')", "sends its notices", "set_dead_notice('b')"),
     ]:
@@ -198,10 +199,22 @@ def test_a_queue_is_not_spread_if_a_setting_cannot_hold(select: Select, shards: 
     assert select(SPREAD) == [(True,)]
 
 
+def test_a_limit_from_before_0_33_0_can_be_repeated_and_is_reported(
+    select: Select, shards: list[str]
+) -> None:
+    select(SPREAD)
+    rows(shards[0], "SELECT alkstore.set_limit('b', rate => 2)")
+    findings = "subject, detail FROM doctor WHERE finding = 'shards disagree'"
+    assert select(findings) == [("b", "the queue's limit covers only the jobs on its home shard")]
+    assert select("set_limit('b', rate => 2), set_limit('b')") == [(False, True)]
+    assert select(findings) == []
+
+
 def test_invalid_calls_are_refused(select: Select, roles: Roles) -> None:
     select(SPREAD)
     for call, error in {
         "set_shared_limit('b', rate => 1)": "cannot share a limit",
+        "set_limit('b', rate => 1)": "cannot share a limit",
         f"set_limit('{NOTICES}', 1)": "cannot share a limit",
         "set_dead_notice('b', 'b')": r"cannot send notices.*\n.*spread_notices\('b'\)",
         f"set_dead_notice('{FAR}', 'b')": "same shard",
