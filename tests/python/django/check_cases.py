@@ -31,6 +31,7 @@ class Checks(SimpleTestCase):
     def test_invalid_options_are_errors(self):
         assert found(OPTIONS={"max_retries": 3, "max_attempts": 0}) == ["E005", "E006"]
         assert found(OPTIONS={"backoff_base_s": "5s"}) == found(OPTIONS=None) == ["E006"]
+        assert [found(OPTIONS={"timeout_s": each}) for each in (0.5, 0)] == [[], ["E006"]]
 
     def test_invalid_queues_are_a_warning(self):
         assert found(QUEUES="emails") == found(QUEUES=["emails", ""]) == ["W007"]

@@ -1,4 +1,4 @@
-"""Calls that would run with other arguments, as another task, or at another time are refused.
+"""Calls never run with other arguments, as another task, or at another time.
 
 test_refusals.py runs this in the example project.
 """
@@ -12,14 +12,15 @@ from importlib import import_module, reload
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from unittest import mock, skipIf
+from zoneinfo import ZoneInfo
 
 from django.db import connection, models, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
-from alkstore import InvalidName, InvalidPayload, InvalidSpec
+from alkstore import InvalidName, InvalidPayload
 from alkstore.django.framework import Task as FrameworkTask
 from alkstore.django.framework import normalize_json
-from alkstore.django.tasks import Cron, task_options
+from alkstore.django.tasks import Cron, periodic_tasks, task_options
 from alkstore.django.testing import run_tasks
 from alkstore.testing import enqueued
 from tests.python.helpers.inline_race import second_call_overtakes
@@ -130,37 +131,23 @@ class Names(TestCase):
 
 
 class Zones(TestCase):
-    def declarations(self, cron):
-        self.enterContext(mock.patch.dict("alkstore.django.tasks._schedules", clear=True))
-        return lambda: note.schedule("key", cron), lambda: task_options(schedule=cron)(note)
-
-    def test_a_cron_needs_a_zone_if_the_projects_would_matter(self):
-        for zone, text in (
-            ("America/Chicago", "0 6 * * *"),
-            ("Europe/London", "@daily"),
-            ("Europe/Berlin", "* * * * mon"),
-            ("Asia/Kolkata", "@hourly"),
+    def test_a_cron_without_a_zone_runs_in_the_projects(self):
+        for zone, given, expected in (
+            ("Asia/Tokyo", (), "Asia/Tokyo"),
+            ("Asia/Tokyo", ("UTC",), "UTC"),
+            ("UTC", ("Asia/Kolkata",), "Asia/Kolkata"),
         ):
-            for declare in self.declarations(Cron(text)):
-                with (
-                    override_settings(TIME_ZONE=zone),
-                    self.assertRaisesRegex(InvalidSpec, "pass settings.TIME_ZONE or 'UTC'"),
-                ):
-                    declare()
-
-    def test_other_crons_are_accepted(self):
-        for zone, cron in (
-            ("UTC", Cron("0 6 * * *")),
-            ("Etc/UTC", Cron("0 6 * * *")),
-            ("America/Chicago", Cron("0 6 * * *", "UTC")),
-            ("America/Chicago", Cron("@hourly")),
-            ("Asia/Kolkata", Cron("*/15 * * * *")),
-        ):
-            with override_settings(TIME_ZONE=zone):
-                for declare in self.declarations(cron):
-                    declare()
-            self.assertEqual(note.get_schedule("key").schedule, cron)
-            self.assertIs(type(cron.zone), str)
+            cron = Cron("0 6 * * *", *given, catch_up="latest")
+            with (
+                override_settings(TIME_ZONE=zone),
+                mock.patch.dict("alkstore.django.tasks._schedules", clear=True),
+            ):
+                next_run = note.schedule("key", cron)
+                for _ in range(2):  # as after a reload
+                    task_options(schedule=cron)(note)
+                stored = [each.schedule for each in (note.get_schedule("key"), *periodic_tasks())]
+            self.assertEqual(stored, [Cron("0 6 * * *", expected, catch_up="latest")] * 2)
+            self.assertEqual(next_run.astimezone(ZoneInfo(expected)).hour, 6)
 
 
 @skipIf(connection.vendor == "sqlite", "threads cannot share the test database in memory")

@@ -47,6 +47,21 @@ from alkstore.django.tasks import task_options
 def refresh():
     pass
 """
+SLEEPING = """
+import asyncio
+from alkstore.django.tasks import task_options
+
+@task
+async def plain():
+    await asyncio.sleep(30)
+
+@task_options(timeout_s=600)
+@task
+async def own():
+    await asyncio.sleep(0.2)
+
+plain.enqueue(), own.enqueue()
+"""
 DJANGO_ADMIN = [sys.executable, "-m", "django"]
 PROJECT = ["--settings=blog.settings", "--pythonpath=src"]
 
@@ -87,6 +102,16 @@ def test_a_job_that_cannot_run_has_a_reason_and_uses_no_rate(blog):
     assert (
         refused == "task 'blog.tasks.greet': greet() takes 0 positional arguments but 1 was given"
     )
+
+
+def test_the_backends_time_limit_applies_to_tasks_without_their_own(blog):
+    options = "TASKS['default']['OPTIONS'] = {'timeout_s': 0.05, 'max_attempts': 1}"
+    Path("src/blog/settings.py").write_text(SETTINGS + options)
+    Path("src/blog/tasks.py").write_text(TASKS + SLEEPING)
+    output([*DJANGO_ADMIN, "alkstore_worker", "--burst", *PROJECT])
+    [dead] = blog.dead_jobs()
+    assert dead.payload["task"] == "blog.tasks.plain"
+    assert dead.last_error.startswith("TimeoutError: the handler took longer than 0.05 s")
 
 
 def test_reload_and_processes_keep_the_settings_option(blog):

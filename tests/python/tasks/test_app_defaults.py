@@ -1,5 +1,6 @@
-"""The retry options of an App apply to every job of its tasks."""
+"""The retry options and the time limit of an App apply to every job of its tasks."""
 
+import asyncio
 from contextlib import closing
 from datetime import timedelta
 
@@ -56,7 +57,18 @@ def test_a_call_overrides_the_defaults_and_none_keeps_them():
         assert (job.max_attempts, job.backoff_base_s) == (3, 60)
 
 
-@pytest.mark.parametrize("name", [*DEFAULTS, "inherit_tenant"])
+def test_the_time_limit_applies_to_tasks_without_their_own():
+    async def sleep(seconds: float):
+        await asyncio.sleep(seconds)
+
+    with closing(App(":memory:", timeout_s=0.01, max_attempts=1)) as app:
+        plain, own = app.task(sleep), app.task(sleep, name="own", timeout_s=600)
+        job_ids = [plain.enqueue(30), own.enqueue(0.05), plain.using(timeout_s=600).enqueue(0.05)]
+        app.worker(burst=True).run()
+        assert [plain.get_status(each).state for each in job_ids] == ["dead", "unknown", "unknown"]
+
+
+@pytest.mark.parametrize("name", [*DEFAULTS, "inherit_tenant", "timeout_s"])
 @pytest.mark.parametrize("value", [-1, "5"])
 def test_an_invalid_default_is_refused_at_once(name, value):
     with pytest.raises(InvalidOption, match=name):

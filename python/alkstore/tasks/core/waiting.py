@@ -26,14 +26,16 @@ from ...errors import Busy, Unavailable, is_missing_privilege
 from ...handlers import AwaitedJob, current_handler
 
 # The interval between the reads of a wait is this share of its age, within these bounds.
-_INTERVAL_SHARE, _MIN_INTERVAL_S, _MAX_INTERVAL_S = 0.05, 0.02, 0.5
+_INTERVAL_SHARE, _MIN_INTERVAL_S, _MAX_INTERVAL_S = 1 / 16, 0.02, 0.5
+# Many jobs end within milliseconds, so the lower bound starts as this share of the age.
+_EARLY_SHARE = 0.25
 # A parent's status counts its remaining children, so it is read less often while there are many.
 # Workers do not finish children this fast. The maximum limits how late a cancellation is seen.
 _INTERVAL_PER_CHILD_S, _MAX_BATCH_INTERVAL_S = 20e-6, 4.0
 _RETRY_S = 0.2  # the shortest interval after an error
 # After a statement the thread rests for a multiple of its duration, within these bounds. Otherwise
 # a steady arrival of new waits would keep the database busy.
-_REST_FACTOR, _MIN_REST_S, _MAX_REST_S = 3, 0.005, 0.05
+_REST_FACTOR, _MIN_REST_S, _MAX_REST_S = 3, 0.001, 0.05
 # The last read starts at the timeout and may take this long, so that a timeout of 0 reads once.
 _LAST_READ_S = 0.25
 # Another thread takes over from one whose statement takes this long, as after a lost reply. The
@@ -152,8 +154,9 @@ class _Waiter:
         if self.is_over:
             self._wake()
             return
-        shortest_s = _RETRY_S if isinstance(found, Exception) else _MIN_INTERVAL_S
         age_s = read_at - self._started_at
+        early_s = min(max(age_s * _EARLY_SHARE, _MIN_REST_S), _MIN_INTERVAL_S)
+        shortest_s = _RETRY_S if isinstance(found, Exception) else early_s
         interval_s = min(max(age_s * _INTERVAL_SHARE, shortest_s), _MAX_INTERVAL_S)
         if isinstance(found, Status) and found.batch and found.batch.state == "waiting":
             draining_s = found.batch.remaining * _INTERVAL_PER_CHILD_S

@@ -115,9 +115,19 @@ def test_a_long_wait_polls_less_often(store, queue):
     status = queue.get_status(queue.enqueue(1))
     waiter = waiting._Waiter("q", 1, None, lambda: None)
     started_at = waiter.due_at
-    for age_s, interval_s in [(0, 0.02), (2, 0.1), (3600, 0.5)]:
+    for age_s, interval_s in [(0, 0.001), (0.008, 0.002), (0.2, 0.02), (2, 0.125), (3600, 0.5)]:
         waiter.record(started_at + age_s, status, is_final=False)
         assert waiter.due_at - started_at - age_s == pytest.approx(interval_s, abs=1e-4)
+
+
+def test_the_early_reads_add_no_load_to_a_long_wait(store, queue):
+    status = queue.get_status(queue.enqueue(1))
+    waiter, reads = waiting._Waiter("q", 1, None, lambda: None), 0
+    ends_at = waiter.due_at + 60
+    while waiter.due_at < ends_at:
+        waiter.record(waiter.due_at, status, is_final=False)
+        reads += 1
+    assert reads <= 190
 
 
 def test_a_larger_batch_is_counted_less_often(store, queue):
@@ -135,7 +145,7 @@ def test_a_larger_batch_is_counted_less_often(store, queue):
         return reads
 
     # However large the batch is, a second read sees a cancellation in time.
-    assert [*map(reads_in_five_seconds, [5000, 50_000, 2_000_000])] == [39, 5, 2]
+    assert [*map(reads_in_five_seconds, [5000, 50_000, 2_000_000])] == [35, 5, 2]
 
 
 @pytest.mark.slow

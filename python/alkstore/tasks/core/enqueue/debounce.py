@@ -7,7 +7,7 @@ from typing import Any
 
 from ....errors import InvalidOption
 from ....queue import Queue
-from ..declarations import DEBOUNCE_OPTIONS, IDEMPOTENCY_OPTIONS, check_expiry, in_range
+from ..declarations import DEBOUNCE_OPTIONS, IDEMPOTENCY_OPTIONS, checked_times, in_range
 
 
 def enqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> Any:
@@ -17,8 +17,8 @@ def enqueue(queue: Queue[Any], payload: Any, options: Mapping[str, Any]) -> Any:
     """
     if options.keys().isdisjoint(DEBOUNCE_OPTIONS):
         if "idempotency_key" in options:
-            return queue._enqueue_once(payload, lambda job_id: job_id, **check_expiry(options))
-        return queue.enqueue(payload, **check_expiry(options))
+            return queue._enqueue_once(payload, lambda job_id: job_id, **checked_times(options))
+        return queue.enqueue(payload, **checked_times(options))
     given = {name: value for name, value in options.items() if value is not None}
     given["delay_s"], given["max_delay_s"] = _delays(options)
     del given["debounce_s"]

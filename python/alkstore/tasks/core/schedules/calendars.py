@@ -27,7 +27,6 @@ from .cron_syntax import (
 CatchUp: TypeAlias = Literal["all", "latest"]
 
 SECOND = timedelta(seconds=1)
-_HOUR = timedelta(hours=1)
 _DAY = timedelta(days=1)
 _UNIT_S = {"s": 1, "m": 60, "h": 3600, "d": 86400}
 _LAST_YEAR = 9000  # the runs of a rare expression must stay within the database's range
@@ -125,7 +124,7 @@ class Cron:
     zone: str | ZoneInfo = _DEFAULT_ZONE
     """The time zone, or its IANA name such as `Europe/Berlin`. The attribute is the name.
 
-    A Django project must pass it, unless its `TIME_ZONE` gives the same run times as UTC.
+    The default is UTC, but a Django task uses the project's `TIME_ZONE`.
     """
     catch_up: CatchUp = field(default="all", kw_only=True)
     """Whether `all` missed runs are made up (at most 64), or only the `latest`."""
@@ -221,19 +220,12 @@ def latest_run(calendar: Calendar, after: datetime, until: datetime) -> datetime
         span *= 2
 
 
-def misses_zone(schedule: object, zone: str) -> bool:
-    """True for a `Cron` without a zone that would run at other times if it had this one."""
-    if not isinstance(schedule, Cron) or not hasattr(schedule, "_has_default_zone"):
-        return False
-    if ZoneInfo(zone).utcoffset(None) == timedelta(0):  # another name for UTC
-        return False
-    fields = ALIASES.get(schedule.expression.lower(), schedule.expression).split()
-    if fields[-4:] != ["*"] * 4:
-        return True
-    # Every hour has the same runs, but some zones are not a whole number of hours from UTC.
-    local, now = Cron(StoredExpression(schedule.expression), zone), datetime.now(UTC)
-    runs = zip(runs_after(schedule, now), runs_after(local, now), strict=False)
-    return any(a != b for a, b in takewhile(lambda pair: pair[0] <= now + _HOUR, runs))
+def in_default_zone(schedule: Schedule, zone: str) -> Schedule:
+    """Give this zone to a `Cron` that was created without one."""
+    if isinstance(schedule, Cron) and hasattr(schedule, "_has_default_zone"):
+        # The expression has been checked, so it must not cause its warnings again.
+        return Cron(StoredExpression(schedule.expression), zone, catch_up=schedule.catch_up)
+    return schedule
 
 
 def zone_of(calendar: Calendar) -> ZoneInfo:
