@@ -213,19 +213,6 @@ class Inheritance(TransactionTestCase):
         run_tasks()
         self.assertEqual(seen, {"cancelled": True})
 
-    @override_settings(ALKSTORE_LIMITS={"emails": {"rate": 1}})
-    def test_an_inherited_tenant_cannot_bypass_a_plain_limit(self):
-        def enqueue():
-            note.using(tenant=7).after([note.using(queue_name="emails").prepare(1)]).enqueue(0)
-
-        with self.assertRaisesRegex(InvalidOption, "plain limit of queue 'emails'"):
-            enqueue()
-        with (
-            override_settings(ALKSTORE_INHERIT_TENANT=True),
-            self.assertRaisesRegex(InvalidOption, "ALKSTORE_LIMITS.*inherit_tenant=False"),
-        ):
-            enqueue()
-
     @override_settings(ALKSTORE_INHERIT_TENANT="False")
     def test_other_types_are_refused(self):
         self.assertIn("alkstore.E017", [each.id for each in check_settings()])

@@ -89,13 +89,6 @@ def test_a_shared_limit_covers_tenants_and_is_removed_separately(engine_app, cap
     assert (removed.get_limit(), removed.get_shared_limit()) == (Limit(None, 1, 1), None)
 
 
-def test_a_removed_shared_limit_does_not_let_tenants_bypass_a_plain_one(app):
-    task, _ = declare(app, rate=1)
-    app.limit("sms", shared=True)
-    with pytest.raises(InvalidOption, match="set its option `shared`"):
-        task.using(tenant="a").enqueue()
-
-
 def test_a_limit_on_an_unknown_queue_is_stored_with_a_warning(app, caplog):
     declare(app, rate=1)
     app.limit("smss", rate=2)

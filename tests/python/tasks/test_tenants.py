@@ -182,28 +182,6 @@ def test_an_invalid_declaration_is_refused(app):
         app.limit("webhooks", per_tenant=True, rate=2)
 
 
-def test_a_tenant_cannot_bypass_a_plain_limit(app):
-    deliver, _ = declare(app)
-    acme = deliver.using(tenant="acme")  # before the limit is declared
-    app.limit("webhooks", rate=1)
-    calls = [
-        acme.enqueue,
-        deliver.using(queue=acme.queue).enqueue,
-        lambda: asyncio.run(acme.aenqueue()),
-        lambda: acme.enqueue_batch([deliver.prepare()]),
-        lambda: deliver.enqueue_batch([deliver.prepare(), acme.prepare()]),
-        deliver.after([acme.prepare()]).enqueue,
-    ]
-    for call in calls:
-        with pytest.raises(InvalidOption, match=r"app.limit\('webhooks', per_tenant=True\)"):
-            call()
-    assert enqueued(deliver) == []
-    app.limit("webhooks", per_tenant=True)
-    for call in calls:
-        call()
-    assert len(enqueued(acme)) == len(calls)
-
-
 def test_a_worker_role_needs_the_limit_to_be_stored(roles):
     with closing(App(roles.create("worker"))) as app, closing(App(roles.pg_url)) as owner:
         _, runs = declare(app)

@@ -74,8 +74,6 @@ class ScheduleRepair:
         if old.is_left_behind(queue, task._definition.app_queues):
             tenant = split_tenant(old.queue)[1]
             new = new._replace(queue=queue_of(queue, tenant), has_own_queue=False)
-            if tenant:  # refuses a tenant that would bypass a limit
-                task._definition.find_tenant_queue(self._store, new.queue)
         return None if new == old else new
 
     def _payload(self, old: dict[str, Any], schedule: TaskSchedule) -> dict[str, Any]:

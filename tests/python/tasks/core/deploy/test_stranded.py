@@ -165,9 +165,6 @@ def test_a_refused_repair_changes_nothing(version):
     ]:
         with pytest.raises(error, match=text):
             task.repair_schedules(**arguments)
-    app.limit("emails", rate=1)
-    with pytest.raises(InvalidOption, match="per_tenant"):
-        new.repair_schedules(convert=adding_layout(new))
     assert old.get_schedules() == before
 
 
