@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from ..job import Reason as Reason
+from .._attempt import Reason as Reason
 
 _MESSAGES = {
     "timeout": "the job has reached its time limit",

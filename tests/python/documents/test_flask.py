@@ -13,7 +13,6 @@ pytestmark = pytest.mark.slow
 
 PROGRAM = "\n\n".join(blocks(read("guides/flask", "python"), "python"))
 WORKER = ("-m", "alkstore", "worker", "shop:tasks", "--burst")
-REFUSAL = "a Flask application context is already active"
 STATES = "with web.app_context(): print(sorted((o.id, o.state) for o in db.session.query(Order)))"
 
 
@@ -45,27 +44,29 @@ def test_the_next_job_does_not_commit_the_rows_of_a_failed_one(python):
     python("-c", "from shop import web\nfor n in 1, 2: web.test_client().post(f'/orders/{n}')")
     fails = "\n    if id == 1:\n        db.session.add(Order(id=9))\n        raise alkstore.Fail()"
     program = PROGRAM.replace('.state = "confirmed"', '.state = "confirmed"' + fails)
-    python(*WORKER, program=program)
+    hook = """
+@tasks.on_dead
+def mark_as_failed(dead):
+    get_order(dead.arguments["id"]).state = "failed"
+    db.session.commit()
+"""
+    python(*WORKER, program=program + hook)
     assert python("-c", f"from shop import *\n{STATES}") == "[(1, 'failed'), (2, 'confirmed')]\n"
 
 
 @on_sqlite
-@pytest.mark.parametrize("line", ["web.app_context().push()", "tasks.lifespan(web.app_context)"])
-def test_a_worker_with_a_shared_context_refuses_to_start(python, line):
-    python("-c", "import shop; shop.confirm.enqueue(1)")
-    for options in (), ("--processes", "1"):
-        assert REFUSAL in python(*WORKER, *options, program=f"{PROGRAM}\n{line}", status=1)
-    job = "import shop; print(shop.tasks.store.queue('default').get_job(1).attempts)"
-    assert python("-c", job) == "0\n"
+def test_a_child_process_has_the_context(python):
+    python("-c", "from shop import web; web.test_client().post('/orders/1')")
+    python(*WORKER, "--processes", "1")
+    assert python("-c", f"from shop import *\n{STATES}") == "[(1, 'confirmed')]\n"
 
 
 @on_sqlite
-def test_a_flask_command_starts_a_worker_outside_its_context(python):
+def test_a_flask_command_starts_a_worker(python):
     command = """
 @web.cli.command()
 def work():
-    import contextvars
-    contextvars.Context().run(tasks.worker(burst=True).run)
+    tasks.worker(burst=True).run()
 """
     python("-c", "from shop import web; web.test_client().post('/orders/1')")
     python("-m", "flask", "--app", "shop", "work", program=PROGRAM + command)

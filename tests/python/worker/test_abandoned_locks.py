@@ -122,18 +122,25 @@ def test_a_lock_that_is_acquired_after_the_timeout_counts(local, gate, caplog, i
     assert_stalls(Running(local, {"q": handler}, timeout_s=0.05), caplog)
 
 
-def test_the_thread_of_a_timed_out_coroutine_counts(local, gate, caplog, impatient, monkeypatch):
+def test_the_thread_of_a_timed_out_coroutine_counts(local, gate, caplog, impatient, limit_after_lock):
     async def handler(job):
         await asyncio.shield(in_thread(locking(local, gate))(job))
 
-    monkeypatch.setattr(time_limits, "_GRACE_S", 600)
     local.queue("q", max_attempts=1).enqueue(1)
     assert_stalls(Running(local, {"q": handler}, timeout_s=0.05), caplog)
 
 
-def test_the_thread_of_a_cancelled_coroutine_counts(local, gate, caplog, impatient):
+def test_a_cancelled_coroutines_leftover_task_counts(local, gate, caplog, impatient):
+    async def hold(job):
+        async with AsyncStore(local).lock("nightly", ttl_s=600):
+            gate.begun.append(job.id)
+            await asyncio.Event().wait()
+
+    async def handler(job):
+        await asyncio.shield(hold(job))
+
     job_id = local.queue("q").enqueue(1)
-    worker = Running(local, {"q": in_thread(locking(local, gate))}, stop_cancelled=True)
+    worker = Running(local, {"q": handler}, stop_cancelled=True)
     until(lambda: gate.begun)
     local.queue("q").cancel(job_id)
     assert_stalls(worker, caplog)

@@ -1,11 +1,15 @@
 """A consumer keeps a cancelled job's turn while its handler runs, and then frees it at once."""
 
+from contextlib import closing
+
 import pytest
 
 from alkstore import StopToken
 from alkstore._calls import FETCH_BYTES
 from alkstore._consume import claimed_job
 from alkstore._consume import queue as consume
+from alkstore.tasks import App, current_job
+from alkstore.testing import drain
 from alkstore.worker import dispatcher
 from tests.python.helpers.process_handlers import notes
 from tests.python.helpers.waiting import until
@@ -105,3 +109,34 @@ def test_a_cancel_before_the_payload_is_fetched_frees_the_turn(local, monkeypatc
     else:
         job = next(queue.consume("w")) if consumer == "consume" else queue.claim_one("w")
         assert job.id == second
+
+
+def test_an_ack_with_a_result_frees_the_turn(store):
+    queue, first, second = two_jobs(store)
+    queue.set_history(LONG_S)
+    job = queue.claim_one("w")
+    assert queue.cancel(first)
+    assert not job.ack(result="built")
+    assert queue.claim_one("another worker").id == second
+
+
+@pytest.mark.parametrize("runner", ["worker", "drain", "inline"])
+def test_a_task_that_returns_a_result_frees_the_turn(target, runner):
+    app, built = App(target, inline=runner == "inline"), []
+    app.history(keep_s=LONG_S)
+
+    @app.task(name="build", keep_result=True, visibility_timeout_s=LONG_S)
+    def build(version: int) -> int:
+        built.append(version)
+        if version == 1:
+            assert build.cancel(current_job().id)
+        return version
+
+    with closing(app):
+        for version in 1, 2:
+            build.using(serial_key="k").enqueue(version)
+        if runner == "worker":
+            app.worker(burst=True).run()
+        elif runner == "drain":
+            drain(app)
+    assert built == [1, 2]

@@ -85,7 +85,7 @@ def _run(
         raise
     finally:
         if exits:
-            limit_wait_at_exit(status, _exit_wait_s(worker, options.drain_s))
+            limit_wait_at_exit(status, _exit_wait_s(worker, options.drain_s), worker.commands)
 
 
 def _run_worker(worker: Worker[Any]) -> None:
@@ -165,6 +165,8 @@ def _exit_wait_s(worker: AppWorker, drain_s: float) -> float:
     if worker.has_drained is None:
         return _SHORTEST_EXIT_WAIT_S
     if not worker.has_drained:  # run() has raised, and has left its running handlers behind
+        return 0
+    if worker.commands and worker.commands.has_unfinished_jobs():
         return 0
     now = time.monotonic()
     remaining_s = (worker.stop._stopped_at or now) + drain_s - now

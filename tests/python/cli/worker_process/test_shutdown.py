@@ -3,6 +3,7 @@
 import os
 import signal
 import subprocess
+from pathlib import Path
 
 import pytest
 
@@ -99,7 +100,7 @@ def test_the_process_exits_after_releasing_a_job(project, task, drain):
 
 @needs_linux("/proc")
 @pytest.mark.parametrize("task", ["run", "arun"])
-def test_a_tasks_command_is_killed_before_its_job_is_released(project, task):
+def test_a_tasks_command_is_suspended_before_its_job_is_released(project, task):
     """The lifespan's cleanup holds up the exit, and its own subprocess must still be there."""
     project.write(
         "@app.task(name='arun')\n"
@@ -118,10 +119,51 @@ def test_a_tasks_command_is_killed_before_its_job_is_released(project, task):
     pids = [*map(int, until(lambda: worker.output.split()))]
     worker.process.terminate()
     until(lambda: project.store.queue("default").get_job(job_id).state == "pending")
-    until(lambda: not any(map(is_alive, pids)))
+    until(lambda: all("(stopped)" in Path(f"/proc/{pid}/status").read_text() for pid in pids))
     (project.directory / "go").touch()
     assert worker.status() == 0
     assert "sidecar: None" in worker.output
+    until(lambda: not any(map(is_alive, pids)))
+
+
+@needs_linux("/proc")
+@pytest.mark.parametrize("drain", ["0", "100ms"])
+def test_a_task_does_not_continue_after_its_command_is_killed(project, drain):
+    project.write(
+        "@app.task(name='convert')\n"
+        "def convert():\n"
+        "    subprocess.run('echo $$; exec sleep 600', shell=True)\n"
+        "    os.mkdir('continued')\n"
+    )
+    project.enqueue("convert")
+    worker = project.start("--drain-s", drain)
+    pid = int(until(lambda: worker.output))
+    worker.process.terminate()
+    assert worker.status() == 0
+    until(lambda: not is_alive(pid))
+    assert not (project.directory / "continued").exists()
+
+
+@needs_linux("/proc")
+def test_a_forced_exit_spares_inherited_processes_and_those_of_finished_jobs(project):
+    project.write(
+        "@app.task(name='leave')\n"
+        "def leave():\n"
+        "    print(subprocess.Popen(['sleep', '600']).pid)\n"
+        "    time.sleep(0.02)  # start times have a resolution of 10 ms\n"
+    )
+    project.enqueue("leave")
+    project.enqueue("run", "echo $$; exec sleep 600")
+    script = ["sh", "-c", 'sleep 600 & echo $!; exec "$@"', "sh"]
+    worker = project.start("--drain-s", "100ms", prefix=script)
+    until(lambda: len(worker.output.split()) == 3)
+    *spared, command = map(int, worker.output.split())
+    worker.process.terminate()
+    assert worker.status() == 0
+    until(lambda: not is_alive(command))
+    for pid in spared:
+        assert "(sleeping)" in Path(f"/proc/{pid}/status").read_text()
+        os.kill(pid, signal.SIGKILL)
 
 
 @needs_linux("/proc")
