@@ -214,7 +214,8 @@ class Model(Streams):
         if jobs and not in_repair:
             parent.is_parent = parent.blocked = True
             parent.immediate |= parent.run_at <= self.now
-        parent.always |= always and parent.is_parent
+        parent.is_parent |= always
+        parent.always |= always
         return True
 
     def can_be_parent(self, job: Job) -> bool:
