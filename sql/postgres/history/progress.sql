@@ -64,7 +64,7 @@ DECLARE
 BEGIN
   SELECT j.created_at, j.tracked INTO created, is_tracked FROM alkstore._job j
   WHERE j.id = _open_status.job_id AND j.queue = _open_status.queue AND j.attempts = _open_status.attempt
-    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE
+    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE AND j.attempts > 0
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN false;

@@ -88,6 +88,6 @@ CREATE TABLE IF NOT EXISTS __alkstore_payload (
 );
 
 -- The claims whose lease has not expired. Ack, retry, release, fail and heartbeat act only on these. A lease is still valid
--- during the second claim_expires_at.
+-- during the second claim_expires_at. Stand-ins (stand_ins.sql) are left out.
 CREATE VIEW IF NOT EXISTS __alkstore_held(id, queue, attempt) AS
-SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);
+SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock) AND attempts > 0;
