@@ -19,9 +19,18 @@ def task_of(payload: str) -> str | None:
     return task if isinstance(task, str) else None
 
 
+def called_task(payload: str) -> str | None:
+    """Like `task_of`, but None for data that only has a field of that name."""
+    if (task := task_of(payload)) is None:
+        return None
+    value = json.loads(payload)
+    has_arguments = isinstance(value.get("args"), list) or isinstance(value.get("kwargs"), dict)
+    return task if has_arguments or len(value) == 1 else None
+
+
 def have_different_tasks(payload: str, other: str) -> bool:
     """Return True if the two payloads may not share a key."""
-    tasks = {task_of(payload), task_of(other)}
+    tasks = {called_task(payload), called_task(other)}
     return None not in tasks and len(tasks) == 2
 
 

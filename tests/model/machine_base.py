@@ -205,7 +205,8 @@ class MachineBase:
 
     def new_payload(self, rng: Random) -> str:
         """Return a payload that no job has, which may name a task."""
-        return f'{{"step":{len(self.step_log)},"task":{rng.choice(TASKS)}}}'
+        field = rng.choice(("step", "args"))  # data or a call
+        return f'{{"{field}":[{len(self.step_log)}],"task":{rng.choice(TASKS)}}}'
 
     def is_full(self) -> bool:
         return len(self.model.live) >= MAX_LIVE

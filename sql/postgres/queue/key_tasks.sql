@@ -4,10 +4,22 @@
 -- Changes: nothing.
 -- Locks: none. The caller has locked the job that holds a unique_key.
 
--- The task of a payload. Most other payloads are not parsed.
+-- The task that a payload calls, or NULL. A call has `args` or `kwargs`, or nothing but `task`. Any other payload is data that
+-- happens to have such a field.
 CREATE OR REPLACE FUNCTION alkstore._task_of(payload json) RETURNS text
-LANGUAGE sql IMMUTABLE
-AS $$ SELECT CASE WHEN strpos(payload::text COLLATE "C", '"task"') > 0 THEN alkstore._task_name(payload) END $$;
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+DECLARE
+  task text := CASE WHEN strpos(payload::text COLLATE "C", '"task"') > 0 THEN alkstore._task_name(payload) END;
+BEGIN
+  IF task IS NULL THEN
+    RETURN NULL;
+  END IF;
+  -- json_each rejects some Unicode escapes, so they become another escape.
+  RETURN (
+    SELECT task FROM json_each(replace(payload::text, chr(92) || 'u', chr(92) || 'n')::json) m
+    HAVING bool_or((m.key, json_typeof(m.value)) IN (('args', 'array'), ('kwargs', 'object'))) OR bool_and(m.key = 'task'));
+END $$;
 
 -- Returns the task of the job that deduplicates `unique_key`, if `payload` has a different one.
 CREATE OR REPLACE FUNCTION alkstore._other_task(queue text, unique_key text, payload json) RETURNS text
@@ -35,6 +47,6 @@ BEGIN
   IF owner IS NULL THEN
     RETURN NULL;
   END IF;
-  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task'
-    USING ERRCODE = 'AK003', HINT = format('The key belongs to %L.', left(owner, 255));
+  RAISE EXCEPTION 'invalid_option: another task has this key: %', quote_literal(left(owner, 255))
+    USING ERRCODE = 'AK003', HINT = 'Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.';
 END $$;

@@ -34,7 +34,7 @@ SELECT alkstore.enqueue_once('q', 'a', '{"task": 1}');
 SELECT alkstore.enqueue_once('q', 'b', '[{"task": "t"}]');
 SELECT alkstore.enqueue_once('q', 'c', '{"task": "' || format('%*s', 255, '1') || '"}');
 SELECT alkstore.enqueue_once('q', 'd', '{"task": "' || format('%*s', 256, '1') || '"}');
-SELECT alkstore.enqueue_once('q', 'e', '{"x": "\u0000", "task": "t"}');
+SELECT alkstore.enqueue_once('q', 'e', '{"args": ["\u0000"], "task": "t"}');
 SELECT pg_temp.expect($$ SELECT length(task) FROM alkstore.idempotency_keys ORDER BY job_id $$,
   'NULL', 'NULL', '255', 'NULL', '1');
 SELECT pg_temp.verdict('[key-lookup] only a top-level string of up to 255 bytes is a task');

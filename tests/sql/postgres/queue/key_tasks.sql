@@ -1,6 +1,6 @@
 -- A key belongs to one task.
 BEGIN;
-SELECT plan(5);
+SELECT plan(7);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -15,7 +15,7 @@ SELECT is(
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('q', '{"task": "a"}', unique_key => 'k');
-SELECT alkstore.outbox_enqueue('o', json_build_object('text', repeat('0', 4000), 'task', 'a'), unique_key => 'k');
+SELECT alkstore.outbox_enqueue('o', json_build_object('args', ARRAY[repeat('0', 4000)], 'task', 'a'), unique_key => 'k');
 SELECT is(
   ARRAY(SELECT pg_temp.effect('alkstore.' || call) FROM unnest(ARRAY[
     $$enqueue('q', '{"task": "b"}', unique_key => 'k')$$, $$outbox_enqueue('o', '{"task": "b"}', unique_key => 'k')$$,
@@ -49,6 +49,26 @@ SELECT alkstore.fire_schedules();
 SELECT is(
   pg_temp.lines('SELECT payload::text, unique_key FROM alkstore.jobs ORDER BY job_id'), ARRAY['{"task": "a"}|k', '{"task": "b"}|NULL'],
   '[key-task] a schedule''s run is added although another task has its unique_key');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', payload, unique_key => key), alkstore.enqueue_once('q', key, payload), alkstore.debounce('d', key, payload, 5)
+FROM (VALUES
+  ('row', '{"id": "\u0000", "task": "a"}'), ('row', '{"id": 7, "task": "b"}'), ('row', '{"task": "c"}'),
+  ('call', '{"task": "a"}'), ('call', '{"args": "none", "kwargs": [], "task": "b"}')) calls (key, payload);
+SELECT alkstore.schedule('s', '@every 1s', 'q', '{"id": 7, "task": "b"}', unique_key => 'call'), pg_temp.advance(1);
+SELECT alkstore.fire_schedules();
+SELECT is(
+  pg_temp.lines($$SELECT queue, task FROM alkstore.live_job_details ORDER BY job_id$$), '{q|a, q|a, d|c, q|a, q|a, d|b}',
+  '[key-task] data with a field named task is a duplicate, and can be debounced');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('q', payload, unique_key => 'k'), alkstore.enqueue_once('q', 'k', payload)
+FROM (VALUES ('{"id": 7, "task": "a", "args": []}')) calls (payload);
+SELECT is(
+  ARRAY(SELECT pg_temp.effect(format(call, '{"id": 7, "task": "b", "kwargs": {}}')) FROM unnest(ARRAY[
+    $$alkstore.enqueue('q', %L, unique_key => 'k')$$, $$alkstore.enqueue_once('q', 'k', %L)$$, $$alkstore.replace_job('q', 'k', %L)$$]) call),
+  array_fill('AK003, untouched'::text, '{3}'),
+  '[key-task] a payload with args or kwargs is a call, also beside other keys');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -22,7 +22,7 @@ INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 
 INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'b', '[{"task": "t"}]');
 INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'c', '{"task": "' || printf('%*s', 255, '1') || '"}');
 INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'd', '{"task": "' || printf('%*s', 256, '1') || '"}');
-INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'e', '{"x": "\u0000", "task": "t"}');
+INSERT INTO alkstore_enqueue_once(queue, idempotency_key, payload) VALUES ('q', 'e', '{"args": ["\u0000"], "task": "t"}');
 SELECT length(task) FROM alkstore_idempotency_keys ORDER BY job_id;
 --> NULL
 --> NULL

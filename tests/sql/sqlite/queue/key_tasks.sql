@@ -10,7 +10,7 @@ SELECT payload FROM alkstore_jobs;
 
 -- [key-task] another task's unique_key is refused by every call, and its job stays as it is
 INSERT INTO alkstore_enqueue(queue, outbox, payload, unique_key)
-VALUES ('q', NULL, '{"task": "a"}', 'k'), (NULL, 'o', json_object('text', hex(zeroblob(2000)), 'task', 'a'), 'k');
+VALUES ('q', NULL, '{"task": "a"}', 'k'), (NULL, 'o', json_object('args', json_array(hex(zeroblob(2000))), 'task', 'a'), 'k');
 INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '{"task": "b"}', 'k');
 --! AK003 invalid_option: another task has this key
 INSERT INTO alkstore_enqueue(outbox, payload, unique_key) VALUES ('o', '{"task": "b"}', 'k');
@@ -50,3 +50,31 @@ INSERT INTO alkstore_fire_schedules(name) VALUES (NULL);
 SELECT payload, unique_key FROM alkstore_jobs ORDER BY job_id;
 --> {"task": "a"}|k
 --> {"task": "b"}|NULL
+
+-- [key-task] data with a field named task is a duplicate, and can be debounced
+CREATE TEMP TABLE calls AS SELECT column1 AS key, column2 AS payload FROM (VALUES
+  ('row', '{"id": "\u0000", "task": "a"}'), ('row', '{"id": 7, "task": "b"}'), ('row', '{"task": "c"}'),
+  ('call', '{"task": "a"}'), ('call', '{"args": "none", "kwargs": [], "task": "b"}'));
+INSERT INTO alkstore_enqueue(queue, payload, unique_key) SELECT 'q', payload, key FROM calls ORDER BY rowid;
+INSERT INTO alkstore_enqueue_once(queue, payload, idempotency_key) SELECT 'q', payload, key FROM calls ORDER BY rowid;
+INSERT INTO alkstore_debounce(queue, payload, unique_key, delay_s) SELECT 'd', payload, key, 5 FROM calls ORDER BY rowid;
+INSERT INTO alkstore_schedule(name, spec, queue, payload, unique_key) VALUES ('s', '@every 1s', 'q', '{"id": 7, "task": "b"}', 'call');
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_fire_schedules(name) VALUES (NULL);
+SELECT queue, task FROM alkstore_live_job_details ORDER BY job_id;
+--> q|a
+--> q|a
+--> q|a
+--> q|a
+--> d|c
+--> d|b
+
+-- [key-task] a payload with args or kwargs is a call, also beside other keys
+INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '{"id": 7, "task": "a", "args": []}', 'k');
+INSERT INTO alkstore_enqueue_once(queue, payload, idempotency_key) VALUES ('q', '{"id": 7, "task": "a", "args": []}', 'k');
+INSERT INTO alkstore_enqueue(queue, payload, unique_key) VALUES ('q', '{"id": 7, "task": "b", "kwargs": {}}', 'k');
+--! AK003 invalid_option: another task has this key
+INSERT INTO alkstore_enqueue_once(queue, payload, idempotency_key) VALUES ('q', '{"id": 7, "task": "b", "kwargs": {}}', 'k');
+--! AK003 invalid_option: another task has this key
+INSERT INTO alkstore_replace_job(queue, payload, unique_key) VALUES ('q', '{"id": 7, "task": "b", "kwargs": {}}', 'k');
+--! AK003 invalid_option: another task has this key
