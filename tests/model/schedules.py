@@ -392,8 +392,8 @@ class Driver:
 class Postgres(Driver):
     @staticmethod
     def _timestamps(times: list[int] | None) -> list[datetime] | None:
-        """Convert Unix seconds, adding a fraction that the call must truncate."""
-        return None if times is None else [datetime.fromtimestamp(t + 0.75, UTC) for t in times]
+        """Convert Unix seconds, less a fraction that the call must round up."""
+        return None if times is None else [datetime.fromtimestamp(t - 0.75, UTC) for t in times]
 
     def set_schedule(self, *definition: str, **options: Any) -> int:
         options["run_times"] = self._timestamps(options["run_times"])

@@ -96,14 +96,18 @@ def unix_seconds(option: str, value: datetime | None) -> int | None:
     return (value - EPOCH) // timedelta(seconds=1)
 
 
-def due_seconds(option: str, value: datetime | None) -> int | None:
-    """Convert a job's due time. A future one is rounded up, so that the job cannot start early."""
+def schedule_seconds(option: str, value: datetime | None) -> int | None:
+    """Convert a schedule's time, rounding up. Even a past one is, so that it names the same run."""
     seconds = unix_seconds(option, value)
     if seconds is None or seconds == _LAST_SECOND:
         return seconds
-    if value and value.microsecond and value > datetime.now(UTC):
-        return seconds + 1
-    return seconds
+    return seconds + 1 if value and value.microsecond else seconds
+
+
+def due_seconds(option: str, value: datetime | None) -> int | None:
+    """Convert a job's due time. A future one is rounded up, so that the job cannot start early."""
+    seconds = unix_seconds(option, value)
+    return schedule_seconds(option, value) if value and value > datetime.now(UTC) else seconds
 
 
 def _time_advice(option: str, value: object) -> str:

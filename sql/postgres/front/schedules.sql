@@ -83,7 +83,7 @@ BEGIN
     name, '@every 2147483647s', queue, payload, NULL, NULL, NULL, retired_at + interval '2147483647 seconds', NULL, NULL);
   -- The new shard's clock may be behind, so the times that the old shard has passed are replaced by one that is always ignored.
   RETURN ARRAY(
-    SELECT CASE WHEN date_trunc('second', g.run_at) <= retired_at THEN timestamptz '0001-01-01 00:00:00+00' ELSE g.run_at END
+    SELECT CASE WHEN g.run_at <= retired_at THEN timestamptz '0001-01-01 00:00:00+00' ELSE g.run_at END
     FROM unnest(run_times) WITH ORDINALITY g (run_at, position) ORDER BY g.position);
 END $$;
 $script$;

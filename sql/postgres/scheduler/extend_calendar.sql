@@ -49,13 +49,13 @@ DECLARE
   boundary timestamptz;
 BEGIN
   DELETE FROM alkstore._planned_run r
-  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT date_trunc('second', t) FROM unnest(run_times) t);
+  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT alkstore._round_up(t) FROM unnest(run_times) t);
   is_changed := FOUND;
   INSERT INTO alkstore._planned_run AS r (name, run_at, payload)
-  SELECT DISTINCT ON (date_trunc('second', g.run_at)) _plan.name, date_trunc('second', g.run_at), g.payload
+  SELECT DISTINCT ON (alkstore._round_up(g.run_at)) _plan.name, alkstore._round_up(g.run_at), g.payload
   FROM ROWS FROM (unnest(run_times), json_array_elements(payloads)) WITH ORDINALITY g (run_at, payload, position)
-  WHERE date_trunc('second', g.run_at) > after
-  ORDER BY date_trunc('second', g.run_at), g.position
+  WHERE alkstore._round_up(g.run_at) > after
+  ORDER BY alkstore._round_up(g.run_at), g.position
   ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
   WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
   is_changed := is_changed OR FOUND;

@@ -288,3 +288,13 @@ def test_set_schedule_rejects_invalid_arguments(store, spec, options, error):
     with pytest.raises(error):
         store.set_schedule("s", spec, "q", 0, **options)
     assert not store.unschedule("s")
+
+
+def test_a_fraction_of_a_second_is_rounded_up_before_and_after_it_has_passed(store, clock):
+    whole = after(10)
+    at = whole - timedelta(microseconds=999_999)
+    for seconds, fired in ((9, 0), (1, 2), (1, 0)):
+        store.schedule("interval", "@every 1h", "q", 0, start_at=at)
+        store.set_schedule("calendar", "once", "q", 0, run_times=[at])
+        clock.advance(seconds)
+        assert [run.boundary for run in store.fire_schedules()] == [whole] * fired

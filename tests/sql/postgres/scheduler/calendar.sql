@@ -36,7 +36,7 @@ SELECT pg_temp.expect($$SELECT next_run_at FROM alkstore.schedules$$, '253370764
 SELECT pg_temp.verdict('[calendar] a calendar without planned runs has its next boundary in the year 9999');
 
 SELECT pg_temp.fresh();
-SELECT alkstore.set_schedule('s', 'c', 'q', '1', run_times => pg_temp.times(1000000020, 1000000010.9, 1000000010, 1000000020.5),
+SELECT alkstore.set_schedule('s', 'c', 'q', '1', run_times => pg_temp.times(1000000020, 1000000009.1, 1000000010, 1000000019.5),
   payloads => '[1, 2, 3, 4]');
 SELECT pg_temp.expect($$SELECT run_at, payload FROM alkstore.planned_runs ORDER BY run_at$$, '1000000010|2', '1000000020|1');
 SELECT pg_temp.verdict('[calendar] the first of several times in the same second counts');

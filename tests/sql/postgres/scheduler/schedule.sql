@@ -218,8 +218,8 @@ SELECT is(
       ('future', '@every 10s', to_timestamp(1000000123)), ('now', '@every 10s', to_timestamp(1000000000)),
       ('past', '@every 10s', to_timestamp(999999993)), ('whole intervals past', '@every 10s', to_timestamp(999999990)),
       ('long past', '@every 1d', '0001-01-01 00:00:00+00'), ('far', '@every 1d', '9999-12-31 23:59:59+00'),
-      ('cut', '@every 10s', to_timestamp(1000000007.9))) v (name, spec, start) $$),
-  '{future|1000000123,now|1000000000,past|1000000003,whole intervals past|1000000010,long past|1000080000,far|253402300799,cut|1000000007}',
+      ('up', '@every 10s', to_timestamp(1000000007.1))) v (name, spec, start) $$),
+  '{future|1000000123,now|1000000000,past|1000000003,whole intervals past|1000000010,long past|1000080000,far|253402300799,up|1000000008}',
   '[start-at] the first boundary is start_at or, if that is past, the next time that is aligned with start_at');
 
 SELECT pg_temp.fresh();
