@@ -101,7 +101,7 @@ BEGIN
           _delete_attempts, _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences,
           _drop_spent, _due_second, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call,
           _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings,
-          _erase_stand_ins, _erase_window, _exact_now, _extended_until, _find_erasable, _find_limit, _find_mark,
+          _erase_stand_ins, _erase_window, _exact_now, _extend_lease, _extended_until, _find_erasable, _find_limit, _find_mark,
           _find_parent_queues, _fire, _fire_if_retimed, _fire_keyed, _fire_runs, _forget_children, _free_serial_key,
           _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
           _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s, _is_limit_setting,
@@ -118,26 +118,26 @@ BEGIN
           _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_lapses,
           _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin,
           _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
-          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _rows_read, _runs_alone, _runs_until, _sample_backlog,
-          _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark, _settle_one,
-          _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation, _stop_row,
-          _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations, _sweep_expired,
-          _sweep_queue, _take_turn, _tally_children, _task_name, _task_of, _trigger, _unchanged_or_own, _unswept_page,
-          _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested, _wake_tenant,
-          _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit, _write_receipt,
-          _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants, add_children, add_children,
-          cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next, claim_with_capacity,
-          claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once, erase_tenant,
-          extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history, get_idempotency_key,
-          get_job, get_parent, get_status, grant_application, grant_operator, grant_producer, grant_scheduler, grant_viewer,
-          grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due, notify, notify_default,
-          outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_enqueue,
-          outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit, publish,
-          publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock, replace_job,
-          reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset, schedule,
-          set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress, set_result,
-          set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired, trigger_run,
-          trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone, _runs_until,
+          _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark,
+          _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation,
+          _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
+          _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _task_of, _trigger, _unchanged_or_own,
+          _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
+          _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
+          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
+          add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
+          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
+          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
+          get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
+          grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due,
+          notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch,
+          outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit,
+          publish, publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock,
+          replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset,
+          schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress,
+          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired,
+          trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -711,13 +711,20 @@ CREATE OR REPLACE FUNCTION @alkstore@._delay_start(moment timestamptz) RETURNS t
 LANGUAGE sql VOLATILE
 AS $$ SELECT CASE WHEN @alkstore@._exact_now() > moment THEN moment + interval '1 s' ELSE moment END $$;
 
+-- Rounds up to a whole second, except in the last second of the year 9999. A schedule's times are rounded up even if they have
+-- passed, so that the same time always names the same run.
+CREATE OR REPLACE FUNCTION @alkstore@._round_up(moment timestamptz) RETURNS timestamptz
+LANGUAGE sql STABLE
+AS $$
+  SELECT date_trunc('second', CASE WHEN moment < timestamptz '9999-12-31 23:59:59+00' THEN moment + interval '0.999999 s' ELSE moment END)
+$$;
+
 -- The whole second at which a job is due after `delay_s`, or else at `run_at`. It is NULL if both are. A future time is rounded up, so
 -- that the job does not start early. Any other is rounded down, so that the job is ready at once.
 CREATE OR REPLACE FUNCTION @alkstore@._due_second(moment timestamptz, delay_s bigint, run_at timestamptz) RETURNS timestamptz
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
-  last_second CONSTANT timestamptz := timestamptz '9999-12-31 23:59:59+00';
   rounded_down timestamptz := date_trunc('second', run_at);
 BEGIN
   IF delay_s = 0 THEN
@@ -725,7 +732,7 @@ BEGIN
   ELSIF delay_s > 0 THEN
     RETURN @alkstore@._delay_start(moment) + make_interval(secs => delay_s);
   ELSIF run_at > rounded_down AND run_at > @alkstore@._exact_now() THEN
-    RETURN least(rounded_down + interval '1 s', last_second);
+    RETURN @alkstore@._round_up(run_at);
   END IF;
   RETURN rounded_down;
 END $$;
@@ -2442,7 +2449,7 @@ DECLARE
 BEGIN
   SELECT j.created_at, j.tracked INTO created, is_tracked FROM @alkstore@._job j
   WHERE j.id = _open_status.job_id AND j.queue = _open_status.queue AND j.attempts = _open_status.attempt
-    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE
+    AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE AND j.attempts > 0
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN false;
@@ -3200,6 +3207,11 @@ BEGIN
   IF NOT @alkstore@.add_children(queue COLLATE "C", job_id, child_queue COLLATE "C", child_ids) THEN
     RETURN false;
   ELSIF always THEN
+    -- A job without children gets an empty batch, which keeps the option for those that are added later.
+    UPDATE @alkstore@._job j SET gated = true, tracked = true WHERE j.id = add_children.job_id AND j.gated IS NULL;
+    IF FOUND THEN
+      PERFORM @alkstore@._open_batch(job_id);
+    END IF;
     UPDATE @alkstore@._batch b SET always = true WHERE b.job_id = add_children.job_id AND NOT b.always;
   END IF;
   RETURN true;
@@ -3207,7 +3219,7 @@ END $$;
 COMMENT ON FUNCTION @alkstore@.add_children(text, bigint, text, bigint[], boolean) IS
 'Adds children like the other form, and can let the parent run even if children died or were cancelled.
 
-- `queue`, `job_id`, `child_queue`, `child_ids`: the same as in the other form. Pass no IDs to change an existing batch.
+- `queue`, `job_id`, `child_queue`, `child_ids`: the same as in the other form. Pass no IDs to set only `always`.
 - `always`: if true, the parent runs however its children end, and can read which failed from `child_jobs`. This applies
   to the whole batch, and no later call undoes it.
 
@@ -4320,7 +4332,7 @@ BEGIN
       NULL, serial_key);
     json_text := format('%s', payload);  -- _check_payload explains why this is not a cast
     IF strpos(json_text, '"task"') > 0 THEN  -- other payloads are not parsed again
-      task_name := @alkstore@._task_name(json_text::json);
+      task_name := @alkstore@._task_of(json_text::json);
     END IF;
     UPDATE @alkstore@._idempotency_key k
     SET job_id = enqueue_once.job_id, task = CASE WHEN octet_length(task_name) <= max_task_bytes THEN task_name END
@@ -5716,6 +5728,7 @@ BEGIN
       recorded := ARRAY(
         SELECT j.id FROM @alkstore@._job j
         WHERE j.id = ack.job_id AND j.queue = ack.queue AND j.attempts = ack.attempt AND j.claim_expires_at >= moment
+          AND j.attempts > 0
         FOR UPDATE);
       IF cardinality(recorded) = 0 THEN
         -- The DELETE could see a heartbeat that has committed since, and would ack the job without a record.
@@ -5731,7 +5744,7 @@ BEGIN
   IF FOUND THEN
     RETURN FOUND;
   END IF;
-  RETURN ack.attempt IS NOT NULL AND @alkstore@._end_keyed(ack.queue, ack.job_id, ack.attempt, moment)
+  RETURN (ack.attempt > 0) IS TRUE AND @alkstore@._end_keyed(ack.queue, ack.job_id, ack.attempt, moment)
     OR @alkstore@._refuse(queue, job_id, attempt);
 END $$;
 COMMENT ON FUNCTION @alkstore@.ack(text, bigint, bigint) IS
@@ -5784,7 +5797,7 @@ BEGIN
     IF keep_s IS NOT NULL THEN
       recorded := ARRAY(
         SELECT j.id FROM @alkstore@._job j
-        WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+        WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment AND j.attempts > 0
           AND (
             j.attempts = common_attempt
             OR (j.id, j.attempts) IN (SELECT unnest(ack_batch.job_ids), unnest(ack_batch.attempts))
@@ -5826,7 +5839,7 @@ BEGIN
   IF accepted < cardinality(ack_batch.job_ids) THEN
     WITH deleted AS (
       DELETE FROM @alkstore@._job j
-      WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment
+      WHERE j.id = ANY (ack_batch.job_ids) AND j.queue = ack_batch.queue AND j.claim_expires_at >= moment AND j.attempts > 0
         AND (j.serial_key IS NOT NULL OR j.slot IS NOT NULL OR j.tracked)
         AND (
           j.attempts = common_attempt
@@ -5936,7 +5949,7 @@ BEGIN
     delay_s := @alkstore@._check_option('delay_s', delay_s, 0);
   END IF;
   SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM @alkstore@._job j
-  WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment
+  WHERE j.id = retry.job_id AND j.queue = retry.queue AND j.attempts = retry.attempt AND j.claim_expires_at >= moment AND j.attempts > 0
   FOR NO KEY UPDATE;
   IF NOT FOUND THEN
     RETURN @alkstore@._refuse(queue, job_id, attempt);
@@ -5985,7 +5998,8 @@ BEGIN
     released = j.released + 1,
     ready = true,
     due_at = '-infinity'
-  WHERE j.id = _release.job_id AND j.queue = _release.queue AND j.attempts = _release.attempt AND j.claim_expires_at >= valid_at;
+  WHERE j.id = _release.job_id AND j.queue = _release.queue AND j.attempts = _release.attempt AND j.claim_expires_at >= valid_at
+    AND j.attempts > 0;
   IF NOT FOUND THEN
     RETURN @alkstore@._refuse(queue, job_id, attempt);
   END IF;
@@ -6062,7 +6076,7 @@ DECLARE
 BEGIN
   ids := ARRAY(
     SELECT j.id FROM @alkstore@._job j
-    WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment
+    WHERE j.id = fail.job_id AND j.queue = fail.queue AND j.attempts = fail.attempt AND j.claim_expires_at >= moment AND j.attempts > 0
     FOR UPDATE);
   moment := @alkstore@._now();  -- the lock may have involved a wait, and the retention period starts after it
   RETURN 1 = @alkstore@._bury(ids, coalesce(@alkstore@._cut(fail.error COLLATE "C"), 'failed'), moment, NULL, true)
@@ -6088,42 +6102,55 @@ Example:
 -- Changes: _job.
 -- Locks: the job's row in _job. Waits for it.
 
-CREATE OR REPLACE FUNCTION @alkstore@.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint DEFAULT NULL) RETURNS boolean
-LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
-SET enable_seqscan = off
+-- Extends the lease of a row of _job, and returns false if it has no valid one with that attempt number.
+CREATE OR REPLACE FUNCTION @alkstore@._extend_lease(queue text, job_id bigint, attempt bigint, extend_s bigint) RETURNS boolean
+LANGUAGE plpgsql VOLATILE
 AS $$
-<<heartbeat>>
 DECLARE
-  queue text COLLATE "C" := @alkstore@._pin_shard(@alkstore@._check_name('queue', queue));
   moment timestamptz := @alkstore@._now();
   waited_s float8;
 BEGIN
-  IF extend_s IS NOT NULL THEN
-    extend_s := @alkstore@._check_option('extend_s', extend_s, 1);
-  END IF;
+  queue := @alkstore@._pin_shard(queue);
   -- ready is reset because a claim may have promoted the job after this call read the clock. tables.sql explains due_at.
   -- In the same way, a claim may have given the job's slot to another job (admit.sql).
   UPDATE @alkstore@._job j SET
-    claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s)),
+    claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(extend_s, j.visibility_timeout_s)),
     ready = false,
-    due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + 1)
-  WHERE j.id = heartbeat.job_id AND j.queue = heartbeat.queue AND j.attempts = heartbeat.attempt
+    due_at = to_timestamp(date_part('epoch', moment) + coalesce(extend_s, j.visibility_timeout_s) + 1)
+  WHERE j.id = _extend_lease.job_id AND j.queue = _extend_lease.queue AND j.attempts = attempt
     AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
   IF NOT FOUND THEN
-    IF job_id > 0 AND attempt > 0 THEN
-      PERFORM @alkstore@.heartbeat(queue, -job_id, -attempt, extend_s);
-    END IF;
     RETURN false;
   END IF;
   -- If the update waited for the row, the new lease could already have expired. Extend it by the length of the wait.
   waited_s := date_part('epoch', @alkstore@._now() - moment);
   IF waited_s > 0 THEN
     UPDATE @alkstore@._job j SET
-      claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + waited_s),
-      due_at = to_timestamp(date_part('epoch', moment) + coalesce(heartbeat.extend_s, j.visibility_timeout_s) + waited_s + 1)
-    WHERE j.id = heartbeat.job_id;
+      claim_expires_at = to_timestamp(date_part('epoch', moment) + coalesce(extend_s, j.visibility_timeout_s) + waited_s),
+      due_at = to_timestamp(date_part('epoch', moment) + coalesce(extend_s, j.visibility_timeout_s) + waited_s + 1)
+    WHERE j.id = _extend_lease.job_id;
   END IF;
   RETURN true;
+END $$;
+
+CREATE OR REPLACE FUNCTION @alkstore@.heartbeat(queue text, job_id bigint, attempt bigint, extend_s bigint DEFAULT NULL) RETURNS boolean
+LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
+SET enable_seqscan = off
+AS $$
+<<heartbeat>>
+DECLARE
+  queue text COLLATE "C" := @alkstore@._check_name('queue', queue);
+BEGIN
+  IF extend_s IS NOT NULL THEN
+    extend_s := @alkstore@._check_option('extend_s', extend_s, 1);
+  END IF;
+  IF (job_id > 0 AND attempt > 0) IS NOT TRUE THEN
+    RETURN false;
+  ELSIF @alkstore@._extend_lease(queue, job_id, attempt, extend_s) THEN
+    RETURN true;
+  END IF;
+  PERFORM @alkstore@._extend_lease(queue, -job_id, -attempt, extend_s);
+  RETURN false;
 END $$;
 COMMENT ON FUNCTION @alkstore@.heartbeat(text, bigint, bigint, bigint) IS
 'Extends the lease on a claimed job.
@@ -6323,7 +6350,10 @@ DECLARE
   keep_s bigint;
 BEGIN
   -- 1. Find the acks, and lock their jobs.
-  IF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
+  IF 0 > ANY (attempts) THEN  -- _lock_to_end would take a stand-in for a job
+    others := ARRAY(SELECT generate_series(1, cardinality(job_ids))::bigint);
+    RETURN;
+  ELSIF num_nonnulls(outcomes, errors, delays_s) > 0 THEN
     SELECT
       array_agg(i.job_id) FILTER (WHERE i.is_ack), array_agg(i.attempt) FILTER (WHERE i.is_ack),
       array_agg(i.position) FILTER (WHERE NOT i.is_ack)
@@ -6406,11 +6436,11 @@ BEGIN
   END IF;
 
   SELECT j.attempts - j.released AS used, j.max_attempts, j.backoff_base_s INTO job FROM @alkstore@._job j
-  WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at
+  WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at AND j.attempts > 0
   FOR NO KEY UPDATE SKIP LOCKED;
   IF NOT FOUND THEN
     PERFORM FROM @alkstore@._job j
-    WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at;
+    WHERE j.id = job_id AND j.queue = _settle_one.queue AND j.attempts = attempt AND j.claim_expires_at >= valid_at AND j.attempts > 0;
     RETURN CASE WHEN FOUND THEN 'locked' ELSE @alkstore@._reject(queue, job_id, attempt, outcome, moment) END;
   ELSIF outcome = 'decline' THEN
     RETURN @alkstore@._decline(queue, job_id, attempt, error, delay_s);
@@ -6561,7 +6591,7 @@ END $$;
 -- A limit lists the IDs that hold its slots in `held`. Changing that list would need the limit's lock, which would stop
 -- the queue's claims until the cancel commits. Its readers therefore count the negated IDs as well.
 --
--- A query that lists or counts jobs must leave out the negative IDs.
+-- A query that lists or counts jobs must leave out the negative IDs, and one that finds a claim needs attempts > 0.
 
 -- Adds stand-ins for those of the jobs that need one. The caller has locked the jobs FOR UPDATE, and removes them next.
 CREATE OR REPLACE FUNCTION @alkstore@._add_stand_ins(job_ids bigint[]) RETURNS void
@@ -6645,9 +6675,11 @@ BEGIN
   IF NOT FOUND THEN
     RETURN 'rejected';
   ELSIF outcome = 'heartbeat' THEN
-    IF @alkstore@._settle_one(queue, -job_id, -attempt, outcome, NULL, NULL, moment) = 'locked' THEN
+    PERFORM FROM @alkstore@._job j WHERE j.id = -job_id FOR NO KEY UPDATE SKIP LOCKED;
+    IF NOT FOUND THEN
       RETURN 'locked';
     END IF;
+    PERFORM @alkstore@._extend_lease(queue, -job_id, -attempt, NULL);
   ELSIF (@alkstore@._lock_to_end(queue, ARRAY[-job_id], ARRAY[-attempt], moment, false)).locked IS NULL THEN
     RETURN 'locked';
   ELSE
@@ -8290,11 +8322,11 @@ BEGIN
   ELSIF run_times IS NULL THEN
     drops_runs := CASE
       WHEN stored.spec <> spec THEN true
-      WHEN isfinite(start_at) THEN NOT @alkstore@._in_step(stored.next_run_at, date_trunc('second', start_at), stored.interval_s)
+      WHEN isfinite(start_at) THEN NOT @alkstore@._in_step(stored.next_run_at, @alkstore@._round_up(start_at), stored.interval_s)
     END;
   ELSE
     drops_runs := stored.interval_s > 0 AND NOT EXISTS (
-      SELECT FROM unnest(run_times) g (run_at), date_trunc('second', g.run_at) t (run_at)
+      SELECT FROM unnest(run_times) g (run_at), @alkstore@._round_up(g.run_at) t (run_at)
       WHERE t.run_at > stored.next_run_at - make_interval(secs => stored.interval_s) AND t.run_at <= moment);
   END IF;
   IF drops_runs THEN
@@ -8330,7 +8362,7 @@ BEGIN
   END IF;
   priority := coalesce(priority, 0);
   max_attempts := coalesce(max_attempts, 3);
-  start_at := date_trunc('second', start_at);
+  start_at := @alkstore@._round_up(start_at);
   boundary := CASE
     WHEN start_at >= moment THEN start_at
     ELSE moment + make_interval(secs => seconds - coalesce(extract(epoch FROM moment - start_at)::bigint % seconds, 0))
@@ -8490,13 +8522,13 @@ DECLARE
   boundary timestamptz;
 BEGIN
   DELETE FROM @alkstore@._planned_run r
-  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT date_trunc('second', t) FROM unnest(run_times) t);
+  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT @alkstore@._round_up(t) FROM unnest(run_times) t);
   is_changed := FOUND;
   INSERT INTO @alkstore@._planned_run AS r (name, run_at, payload)
-  SELECT DISTINCT ON (date_trunc('second', g.run_at)) _plan.name, date_trunc('second', g.run_at), g.payload
+  SELECT DISTINCT ON (@alkstore@._round_up(g.run_at)) _plan.name, @alkstore@._round_up(g.run_at), g.payload
   FROM ROWS FROM (unnest(run_times), json_array_elements(payloads)) WITH ORDINALITY g (run_at, payload, position)
-  WHERE date_trunc('second', g.run_at) > after
-  ORDER BY date_trunc('second', g.run_at), g.position
+  WHERE @alkstore@._round_up(g.run_at) > after
+  ORDER BY @alkstore@._round_up(g.run_at), g.position
   ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
   WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
   is_changed := is_changed OR FOUND;
@@ -10503,7 +10535,7 @@ BEGIN
     -- heartbeat explains the check of the slot.
     SELECT j.serial_key IS NULL AND j.tracked IS NULL AS is_plain, j.slot INTO locked FROM @alkstore@._job j
     WHERE j.id = this_id AND j.queue = ack_with_results.queue AND j.attempts = this_attempt
-      AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE
+      AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE AND j.attempts > 0
     FOR UPDATE SKIP LOCKED;
     IF locked.is_plain AND kept_until IS NOT NULL THEN
       checked := @alkstore@._check_value('result', results[n], 1048576);
@@ -10529,7 +10561,7 @@ BEGIN
     ELSIF NOT FOUND THEN
       PERFORM FROM @alkstore@._job j
       WHERE j.id = this_id AND j.queue = ack_with_results.queue AND j.attempts = this_attempt
-        AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE;
+        AND j.claim_expires_at >= moment AND j.slot IS NOT FALSE AND j.attempts > 0;
       IF FOUND THEN
         settled := ROW(this_id, this_attempt, 'locked'::text);
         RETURN NEXT settled;
@@ -10638,7 +10670,7 @@ BEGIN
     ) u (place, queue, id, attempt, result, prune_at), LATERAL (
       SELECT j.id, j.attempts, j.queue, j.slot, j.created_at, j.run_at, j.claimed_at, j.worker_id, j.payload FROM @alkstore@._job j
       WHERE j.id = u.id AND j.queue = u.queue AND j.attempts = u.attempt AND j.claim_expires_at >= moment
-        AND j.serial_key IS NULL AND j.tracked IS NULL AND j.slot IS NOT FALSE
+        AND j.serial_key IS NULL AND j.tracked IS NULL AND j.slot IS NOT FALSE AND j.attempts > 0
         AND (u.result IS NULL OR u.prune_at IS NOT NULL AND NOT EXISTS (SELECT 1 FROM @alkstore@._status s WHERE s.job_id = u.id OFFSET 0))
       FOR UPDATE SKIP LOCKED) l
   ), deleted AS (
@@ -14673,7 +14705,7 @@ DECLARE
   deadline timestamptz := moment - interval '1 second';
   prefix text := queue || '/tenant=';
   bound text := queue || '/tenant>';
-  ids bigint[] := ARRAY[job_id, -greatest(job_id, 0)];  -- with its stand-in (stand_ins.sql)
+  ids bigint[] := CASE WHEN job_id > 0 THEN ARRAY[job_id, -job_id] END;  -- with its stand-in (stand_ins.sql)
   names text[];
 BEGIN
   queue := @alkstore@._check_name('queue', queue);
@@ -14760,10 +14792,22 @@ Example:
 -- Changes: nothing.
 -- Locks: none. The caller has locked the job that holds a unique_key.
 
--- The task of a payload. Most other payloads are not parsed.
+-- The task that a payload calls, or NULL. A call has `args` or `kwargs`, or nothing but `task`. Any other payload is data that
+-- happens to have such a field.
 CREATE OR REPLACE FUNCTION @alkstore@._task_of(payload json) RETURNS text
-LANGUAGE sql IMMUTABLE
-AS $$ SELECT CASE WHEN strpos(payload::text COLLATE "C", '"task"') > 0 THEN @alkstore@._task_name(payload) END $$;
+LANGUAGE plpgsql IMMUTABLE
+AS $$
+DECLARE
+  task text := CASE WHEN strpos(payload::text COLLATE "C", '"task"') > 0 THEN @alkstore@._task_name(payload) END;
+BEGIN
+  IF task IS NULL THEN
+    RETURN NULL;
+  END IF;
+  -- json_each rejects some Unicode escapes, so they become another escape.
+  RETURN (
+    SELECT task FROM json_each(replace(payload::text, chr(92) || 'u', chr(92) || 'n')::json) m
+    HAVING bool_or((m.key, json_typeof(m.value)) IN (('args', 'array'), ('kwargs', 'object'))) OR bool_and(m.key = 'task'));
+END $$;
 
 -- Returns the task of the job that deduplicates `unique_key`, if `payload` has a different one.
 CREATE OR REPLACE FUNCTION @alkstore@._other_task(queue text, unique_key text, payload json) RETURNS text
@@ -14791,8 +14835,8 @@ BEGIN
   IF owner IS NULL THEN
     RETURN NULL;
   END IF;
-  RAISE EXCEPTION 'invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task'
-    USING ERRCODE = 'AK003', HINT = format('The key belongs to %L.', left(owner, 255));
+  RAISE EXCEPTION 'invalid_option: another task has this key: %', quote_literal(left(owner, 255))
+    USING ERRCODE = 'AK003', HINT = 'Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.';
 END $$;
 
 -- The outbox calls: outbox_enqueue, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch, outbox_get_job,

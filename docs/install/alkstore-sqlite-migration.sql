@@ -363,6 +363,8 @@ DROP VIEW IF EXISTS main.__alkstore_offer_allowed;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_offer_once;
 --> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_open_batch;
+--> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_past_activity;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_percentile;
@@ -933,7 +935,7 @@ CREATE TABLE IF NOT EXISTS __alkstore_payload (
 );
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_held(id, queue, attempt) AS
-SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock);
+SELECT id, queue, attempts FROM __alkstore_job_2 WHERE claim_expires_at >= (SELECT now FROM __alkstore_clock) AND attempts > 0;
 --> statement-breakpoint
 CREATE TABLE IF NOT EXISTS __alkstore_key (
   id         INTEGER PRIMARY KEY,
@@ -1131,11 +1133,23 @@ BEGIN
   END
   FROM (SELECT 1) LEFT JOIN __alkstore_job_2 p ON p.id = NEW.job_id;
 
-  INSERT INTO __alkstore_add_child(id, queue, parent_id, parent_queue) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id, NEW.queue);
+  INSERT INTO __alkstore_open_batch(id, queue) SELECT NEW.job_id, NEW.queue WHERE NEW.child_id IS NOT NULL OR NEW.always;
+  INSERT INTO __alkstore_add_child(id, queue, parent_id) VALUES (NEW.child_id, NEW.child_queue, NEW.job_id);
   DELETE FROM __alkstore_strict_batch WHERE id = NEW.job_id AND NEW.always;
 END;
 --> statement-breakpoint
-CREATE VIEW IF NOT EXISTS __alkstore_add_child(id, queue, parent_id, parent_queue) AS SELECT NULL, NULL, NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_open_batch(id, queue) AS SELECT NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_open_batch_call INSTEAD OF INSERT ON __alkstore_open_batch
+WHEN NOT EXISTS (SELECT 1 FROM __alkstore_batch WHERE id = NEW.id)
+BEGIN
+  INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
+  SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.id), created_at, 0 FROM __alkstore_job_2 WHERE id = NEW.id;
+  INSERT INTO __alkstore_strict_batch VALUES (NEW.id) ON CONFLICT DO NOTHING;  -- a repair can leave a row
+  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.id, NEW.queue) ON CONFLICT (id) DO NOTHING;
+END;
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_add_child(id, queue, parent_id) AS SELECT NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_add_child_call INSTEAD OF INSERT ON __alkstore_add_child
 WHEN NEW.id IS NOT NULL AND NOT EXISTS (SELECT 1 FROM __alkstore_child WHERE id = NEW.id)
@@ -1146,12 +1160,6 @@ BEGIN
   WHERE id = NEW.parent_id AND ready <> 2;
   UPDATE __alkstore_batch SET parent_id = NEW.parent_id WHERE id = NEW.id;
   UPDATE __alkstore_batch SET total = total + 1 WHERE id = NEW.parent_id;
-  SELECT RAISE(IGNORE) WHERE changes() = 1;
-  INSERT INTO __alkstore_batch(id, queue, parent_id, created_at, total)
-  SELECT id, queue, (SELECT parent_id FROM __alkstore_child WHERE id = NEW.parent_id), created_at, 1
-  FROM __alkstore_job_2 WHERE id = NEW.parent_id;
-  INSERT INTO __alkstore_strict_batch VALUES (NEW.parent_id) ON CONFLICT DO NOTHING;  -- a repair can leave a row
-  INSERT INTO __alkstore_key(id, queue) VALUES (NEW.parent_id, NEW.parent_queue) ON CONFLICT (id) DO NOTHING;
 END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_rejoin_batch(id) AS SELECT NULL WHERE 0;
@@ -1624,8 +1632,9 @@ BEGIN
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s,
     NEW.backoff_base_s, NEW.dead_letter_retention_s);
   SELECT CASE
-    WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
-      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
+    WHEN task <> json_extract(NEW.payload, '$.task') AND json_type(NEW.payload, '$.task') = 'text'
+      AND (json_type(NEW.payload, '$.args') = 'array' OR json_type(NEW.payload, '$.kwargs') = 'object' OR json_remove(NEW.payload, '$.task') = '{}') THEN
+      RAISE(ABORT, 'AK003 invalid_option: another task has this key. Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.')
     ELSE RAISE(IGNORE)
   END
   FROM __alkstore_unclaimed
@@ -2357,7 +2366,7 @@ BEGIN
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome);
   SELECT RAISE(IGNORE) WHERE NOT EXISTS (
     SELECT 1 FROM __alkstore_job_2
-    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL
+    WHERE id = NEW.job_id AND queue = NEW.queue AND attempts = NEW.attempt AND claim_expires_at IS NOT NULL AND attempts > 0
       AND (NEW.outcome IN ('release', 'decline') OR claim_expires_at >= (SELECT now FROM __alkstore_clock)));
   INSERT INTO __alkstore_settle(queue, job_id, attempt, outcome, error, delay_s)
   VALUES (NEW.queue, NEW.job_id, NEW.attempt, NEW.outcome, NEW.error, NEW.delay_s);
@@ -2439,7 +2448,9 @@ CREATE VIEW IF NOT EXISTS __alkstore_tell_stand_in(queue, job_id, attempt, outco
 SELECT NULL, NULL, NULL, NULL, NULL WHERE 0;
 --> statement-breakpoint
 CREATE TRIGGER IF NOT EXISTS __alkstore_tell_stand_in_call INSTEAD OF INSERT ON __alkstore_tell_stand_in
-WHEN (SELECT id FROM __alkstore_held WHERE id = -NEW.job_id AND queue = NEW.queue AND attempt = -NEW.attempt) < 0
+WHEN (
+  SELECT id FROM __alkstore_job_2
+  WHERE id = -NEW.job_id AND queue = NEW.queue AND attempts = -NEW.attempt AND claim_expires_at >= (SELECT now FROM __alkstore_clock)) < 0
 BEGIN
   UPDATE __alkstore_job_2 SET (claim_expires_at, due_at) = (
     SELECT now + coalesce(NEW.extend_s, visibility_timeout_s), now + coalesce(NEW.extend_s, visibility_timeout_s) + 1
@@ -2757,11 +2768,8 @@ BEGIN
         WHERE o.queue = NEW.queue AND o.id < j.id
           AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
         LIMIT 1 OFFSET 1) IS NULL));
-  SELECT CASE
-    WHEN count(*) = 0 THEN RAISE(IGNORE)
-    WHEN json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task') THEN
-      RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
-  END
+  INSERT INTO __alkstore_check_task(owner, payload)
+  SELECT iif(count(*) = 0, RAISE(IGNORE), task), NEW.payload
   FROM __alkstore_unclaimed WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key);
 
   INSERT INTO __alkstore_replace_job(id, payload, delay_s, max_delay_s)
@@ -3026,7 +3034,7 @@ CREATE TRIGGER IF NOT EXISTS __alkstore_end_claims_call INSTEAD OF INSERT ON alk
 BEGIN
   INSERT INTO __alkstore_check_name VALUES ('queue', NEW.queue), ('worker_id', NEW.worker_id);
   INSERT INTO __alkstore_job_2 SELECT j.* FROM (
-    SELECT NEW.job_id AS id UNION ALL
+    SELECT NEW.job_id AS id WHERE NEW.job_id > 0 UNION ALL
     SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in (stand_ins.sql)
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
     WHERE NEW.job_id IS NULL AND ready = 0 AND worker_id = NEW.worker_id AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
@@ -3049,7 +3057,7 @@ BEGIN
     ELSE json_type(NEW.except_ids) <> 'array'
       OR EXISTS (SELECT 1 FROM json_each(NEW.except_ids) WHERE CAST(value AS INTEGER) IS NOT +value) END;
   INSERT INTO __alkstore_job_2 SELECT j.* FROM (
-    SELECT NEW.job_id AS id UNION ALL
+    SELECT NEW.job_id AS id WHERE NEW.job_id > 0 UNION ALL
     SELECT -NEW.job_id WHERE NEW.job_id > 0 UNION ALL  -- its stand-in (stand_ins.sql)
     SELECT id FROM __alkstore_job_2 INDEXED BY __alkstore_job_2_due
     WHERE NEW.job_id IS NULL AND ready = 0 AND worker_id = NEW.worker_id AND queue BETWEEN NEW.queue AND NEW.queue || '/tenant>')
@@ -3098,11 +3106,10 @@ BEGIN
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s);
 
-  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key: include the task''s name in the key, or keep the job''s task')
-  FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
+  INSERT INTO __alkstore_check_task(owner, payload)
+  SELECT task, NEW.payload FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
-    AND prune_at >= (SELECT now FROM __alkstore_clock)
-    AND json_type(NEW.payload, '$.task') = 'text' AND task <> json_extract(NEW.payload, '$.task');
+    AND prune_at >= (SELECT now FROM __alkstore_clock);
   DELETE FROM __alkstore_enqueued_once WHERE id = 1;
   INSERT INTO __alkstore_enqueued_once(id, job_id, added)
   SELECT 1, job_id, 0 FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
@@ -3120,7 +3127,10 @@ BEGIN
     substr(NEW.queue, nullif(instr(NEW.queue, '/tenant='), 0) + length('/tenant=')), NEW.queue, NEW.idempotency_key, job_id,
     now + coalesce(NEW.idempotency_ttl_s, 86400),
     -- ops/job_details.sql explains the GLOB.
-    (SELECT task FROM (SELECT json_extract(NEW.payload, '$.task') AS task WHERE json_type(NEW.payload, '$.task') = 'text')
+    (SELECT task FROM (
+      SELECT json_extract(NEW.payload, '$.task') AS task
+      WHERE json_type(NEW.payload, '$.task') = 'text'
+        AND (json_type(NEW.payload, '$.args') = 'array' OR json_type(NEW.payload, '$.kwargs') = 'object' OR json_remove(NEW.payload, '$.task') = '{}'))
      WHERE length(CAST(task AS BLOB)) <= 255 /* max_task_bytes */ AND task NOT GLOB char(42, 65533, 42) AND NOT instr(task, char(0)))
   FROM __alkstore_enqueued_once, __alkstore_clock WHERE added
   ON CONFLICT DO UPDATE SET job_id = excluded.job_id, prune_at = excluded.prune_at, task = excluded.task;
@@ -3147,8 +3157,19 @@ END;
 CREATE VIEW IF NOT EXISTS __alkstore_unclaimed(id, task) AS
 SELECT id, (
   SELECT json_extract(json, '$.task') FROM (SELECT coalesce(j.payload, (SELECT payload FROM __alkstore_payload WHERE id = j.id)) AS json)
-  WHERE json_type(json, '$.task') = 'text')
+  WHERE json_type(json, '$.task') = 'text'
+    AND (json_type(json, '$.args') = 'array' OR json_type(json, '$.kwargs') = 'object' OR json_remove(json, '$.task') = '{}'))
 FROM __alkstore_job_2 j WHERE attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock));
+--> statement-breakpoint
+CREATE VIEW IF NOT EXISTS __alkstore_check_task(owner, payload) AS SELECT NULL, NULL WHERE 0;
+--> statement-breakpoint
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_task_call INSTEAD OF INSERT ON __alkstore_check_task
+WHEN NEW.owner <> json_extract(NEW.payload, '$.task')
+BEGIN
+  SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key. Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.')
+  WHERE json_type(NEW.payload, '$.task') = 'text'
+    AND (json_type(NEW.payload, '$.args') = 'array' OR json_type(NEW.payload, '$.kwargs') = 'object' OR json_remove(NEW.payload, '$.task') = '{}');
+END;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS alkstore_next_due(queue, next_due) AS
 SELECT q.queue, (SELECT d.next_due FROM __alkstore_next_due_of d WHERE d.queues = json_array(q.queue))
@@ -4182,7 +4203,9 @@ BEGIN
     s.expires_s - iif(d.catch_up IS NULL, 0, NEW.now - NEW.boundary), s.max_attempts,
     -- A run is no duplicate of another task's job. Nobody would see an error, so the run goes without the key.
     iif(NEW.is_extra OR (
-      SELECT json_type(json, '$.task') = 'text' AND json_extract(json, '$.task') <> (
+      SELECT json_type(json, '$.task') = 'text'
+        AND (json_type(json, '$.args') = 'array' OR json_type(json, '$.kwargs') = 'object' OR json_remove(json, '$.task') = '{}')
+        AND json_extract(json, '$.task') <> (
         SELECT task FROM __alkstore_unclaimed
         WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = s.queue AND unique_key = s.unique_key))
       FROM (SELECT coalesce(r.payload, d.job_payload, s.payload) AS json)), NULL, s.unique_key),
@@ -5703,30 +5726,30 @@ FROM json_each(
   "__alkstore_jobs_by_serial_key", "__alkstore_jobs_by_stand_in", "__alkstore_keep_status", "__alkstore_mark_batch",
   "__alkstore_merge_histograms", "__alkstore_merge_limits", "__alkstore_merge_task_period", "__alkstore_merge_tasks",
   "__alkstore_missing", "__alkstore_move", "__alkstore_move_to", "__alkstore_move_turn", "__alkstore_next_due_of",
-  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_past_activity",
-  "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote", "__alkstore_prune_check_ins",
-  "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks", "__alkstore_purge_range",
-  "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues", "__alkstore_record_admitted",
-  "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks", "__alkstore_refuse_payload",
-  "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn", "__alkstore_replace_job",
-  "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog", "__alkstore_save_scan",
-  "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant", "__alkstore_scan_tenants",
-  "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set", "__alkstore_send_notice",
-  "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until", "__alkstore_start_deleting",
-  "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload", "__alkstore_sweep_expired",
-  "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over", "__alkstore_tell_stand_in",
-  "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed", "__alkstore_walk_batch", "alkstore_ack",
-  "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock", "alkstore_active_tenants",
-  "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history", "alkstore_batches", "alkstore_cancel",
-  "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in", "alkstore_check_in_tasks", "alkstore_check_out",
-  "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim", "alkstore_claim_job", "alkstore_claim_next",
-  "alkstore_claim_stop", "alkstore_claim_with_capacity", "alkstore_claim_with_key_prefetch", "alkstore_claimed",
-  "alkstore_claimed_brief", "alkstore_claimed_json", "alkstore_consumers", "alkstore_dead_job_details",
-  "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced", "alkstore_deleted", "alkstore_discard",
-  "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once", "alkstore_enqueued_once", "alkstore_erase_tenant",
-  "alkstore_events", "alkstore_extend_calendar", "alkstore_fail", "alkstore_find_claims",
-  "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired", "alkstore_heartbeat",
-  "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
+  "__alkstore_offer", "__alkstore_offer_allowed", "__alkstore_offer_once", "__alkstore_open_batch",
+  "__alkstore_past_activity", "__alkstore_percentile", "__alkstore_plan", "__alkstore_postpone", "__alkstore_promote",
+  "__alkstore_prune_check_ins", "__alkstore_prune_inherited_limits", "__alkstore_prune_keys", "__alkstore_prune_locks",
+  "__alkstore_purge_range", "__alkstore_purge_window", "__alkstore_queue_spans", "__alkstore_queues",
+  "__alkstore_record_admitted", "__alkstore_record_attempt", "__alkstore_record_skips", "__alkstore_record_tasks",
+  "__alkstore_refuse_payload", "__alkstore_rejoin_batch", "__alkstore_release", "__alkstore_remember_turn",
+  "__alkstore_replace_job", "__alkstore_rewind", "__alkstore_rewrite", "__alkstore_sample_backlog",
+  "__alkstore_save_scan", "__alkstore_save_schedule", "__alkstore_save_status", "__alkstore_scan_tenant",
+  "__alkstore_scan_tenants", "__alkstore_schedule_clocks", "__alkstore_schedule_failed", "__alkstore_schedule_set",
+  "__alkstore_send_notice", "__alkstore_set_claim_stop", "__alkstore_settle", "__alkstore_skip_until",
+  "__alkstore_start_deleting", "__alkstore_start_search", "__alkstore_store_limit", "__alkstore_store_payload",
+  "__alkstore_sweep_expired", "__alkstore_sweep_step", "__alkstore_take", "__alkstore_take_over",
+  "__alkstore_tell_stand_in", "__alkstore_trim_stream", "__alkstore_turn_state", "__alkstore_unclaimed",
+  "__alkstore_walk_batch", "alkstore_ack", "alkstore_ack_batch", "alkstore_ack_with_results", "alkstore_acquire_lock",
+  "alkstore_active_tenants", "alkstore_activity", "alkstore_add_children", "alkstore_backlog_history",
+  "alkstore_batches", "alkstore_cancel", "alkstore_cancel_batch", "alkstore_cancelled", "alkstore_check_in",
+  "alkstore_check_in_tasks", "alkstore_check_out", "alkstore_child_jobs", "alkstore_child_results", "alkstore_claim",
+  "alkstore_claim_job", "alkstore_claim_next", "alkstore_claim_stop", "alkstore_claim_with_capacity",
+  "alkstore_claim_with_key_prefetch", "alkstore_claimed", "alkstore_claimed_brief", "alkstore_claimed_json",
+  "alkstore_consumers", "alkstore_dead_job_details", "alkstore_dead_jobs", "alkstore_debounce", "alkstore_debounced",
+  "alkstore_deleted", "alkstore_discard", "alkstore_doctor", "alkstore_end_claims", "alkstore_enqueue_once",
+  "alkstore_enqueued_once", "alkstore_erase_tenant", "alkstore_events", "alkstore_extend_calendar", "alkstore_fail",
+  "alkstore_find_claims", "alkstore_finished_job_details", "alkstore_fire_schedules", "alkstore_fired",
+  "alkstore_heartbeat", "alkstore_idempotency_keys", "alkstore_job_history", "alkstore_jobs", "alkstore_lead_schedules",
   "alkstore_limit_usage", "alkstore_limits", "alkstore_live_job_details", "alkstore_locks", "alkstore_messages",
   "alkstore_next_due", "alkstore_notices", "alkstore_notify", "alkstore_parents", "alkstore_pause",
   "alkstore_pause_schedule", "alkstore_payload_limit", "alkstore_planned_runs", "alkstore_publish",
@@ -5785,37 +5808,37 @@ FROM json_each(
   "__alkstore_locks_update_refused", "__alkstore_mark_batch_call", "__alkstore_merge_limits_call",
   "__alkstore_merge_task_period_call", "__alkstore_merge_tasks_call", "__alkstore_move_call", "__alkstore_move_to_call",
   "__alkstore_move_turn_call", "__alkstore_notify_call", "__alkstore_offer_allowed_call", "__alkstore_offer_call",
-  "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_pause_call",
-  "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call", "__alkstore_promote_call",
-  "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call", "__alkstore_prune_keys_call",
-  "__alkstore_prune_locks_call", "__alkstore_publish_call", "__alkstore_purge_history_call",
-  "__alkstore_purge_range_call", "__alkstore_purge_window_call", "__alkstore_queue_settings_delete_refused",
-  "__alkstore_queue_settings_insert_refused", "__alkstore_queue_settings_update_refused",
-  "__alkstore_queue_stats_update_refused", "__alkstore_record_admitted_call", "__alkstore_record_attempt_call",
-  "__alkstore_record_skips_call", "__alkstore_record_tasks_call", "__alkstore_recover_claims_call",
-  "__alkstore_refuse_payload_call", "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job",
-  "__alkstore_release_lock_call", "__alkstore_remember_turn_call", "__alkstore_renew_lock_call",
-  "__alkstore_replace_job_call", "__alkstore_replace_job_check", "__alkstore_reschedule_call",
-  "__alkstore_resign_schedules_call", "__alkstore_resume_call", "__alkstore_resume_schedule_call",
-  "__alkstore_retry_call", "__alkstore_revive_call", "__alkstore_rewind_call", "__alkstore_rewrite_call",
-  "__alkstore_sample_backlog_call", "__alkstore_save_offset_call", "__alkstore_save_scan_call",
-  "__alkstore_save_schedule_call", "__alkstore_save_status_call", "__alkstore_scan_tenant_call",
-  "__alkstore_scan_tenants_call", "__alkstore_schedule_check", "__alkstore_schedule_failed_call",
-  "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused", "__alkstore_schedules_delete_refused",
-  "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused", "__alkstore_send_notice_call",
-  "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call", "__alkstore_set_history_call",
-  "__alkstore_set_limit_call", "__alkstore_set_payload_call", "__alkstore_set_payload_limit_call",
-  "__alkstore_set_progress_call", "__alkstore_set_result_call", "__alkstore_set_schedule_call",
-  "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack", "__alkstore_settle_batch_call",
-  "__alkstore_settle_decline", "__alkstore_settle_fail", "__alkstore_settle_heartbeat", "__alkstore_settle_release",
-  "__alkstore_settle_retry", "__alkstore_shared_limits_delete_refused", "__alkstore_shared_limits_insert_refused",
-  "__alkstore_shared_limits_update_refused", "__alkstore_skip_until_call", "__alkstore_start_deleting_call",
-  "__alkstore_start_search_call", "__alkstore_store_limit_call", "__alkstore_store_payload_call",
-  "__alkstore_subscribe_call", "__alkstore_sweep_expired_call", "__alkstore_sweep_expired_check",
-  "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call", "__alkstore_take_over_call",
-  "__alkstore_tell_stand_in_call", "__alkstore_trigger_run_call", "__alkstore_trigger_schedule_call",
-  "__alkstore_trim_stream_call", "__alkstore_trim_stream_check", "__alkstore_unschedule_call",
-  "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
+  "__alkstore_offer_limited", "__alkstore_offer_named", "__alkstore_offer_once_call", "__alkstore_open_batch_call",
+  "__alkstore_pause_call", "__alkstore_pause_schedule_call", "__alkstore_plan_call", "__alkstore_postpone_call",
+  "__alkstore_promote_call", "__alkstore_prune_check_ins_call", "__alkstore_prune_inherited_limits_call",
+  "__alkstore_prune_keys_call", "__alkstore_prune_locks_call", "__alkstore_publish_call",
+  "__alkstore_purge_history_call", "__alkstore_purge_range_call", "__alkstore_purge_window_call",
+  "__alkstore_queue_settings_delete_refused", "__alkstore_queue_settings_insert_refused",
+  "__alkstore_queue_settings_update_refused", "__alkstore_queue_stats_update_refused",
+  "__alkstore_record_admitted_call", "__alkstore_record_attempt_call", "__alkstore_record_skips_call",
+  "__alkstore_record_tasks_call", "__alkstore_recover_claims_call", "__alkstore_refuse_payload_call",
+  "__alkstore_rejoin_batch_call", "__alkstore_release_call", "__alkstore_release_job", "__alkstore_release_lock_call",
+  "__alkstore_remember_turn_call", "__alkstore_renew_lock_call", "__alkstore_replace_job_call",
+  "__alkstore_replace_job_check", "__alkstore_reschedule_call", "__alkstore_resign_schedules_call",
+  "__alkstore_resume_call", "__alkstore_resume_schedule_call", "__alkstore_retry_call", "__alkstore_revive_call",
+  "__alkstore_rewind_call", "__alkstore_rewrite_call", "__alkstore_sample_backlog_call", "__alkstore_save_offset_call",
+  "__alkstore_save_scan_call", "__alkstore_save_schedule_call", "__alkstore_save_status_call",
+  "__alkstore_scan_tenant_call", "__alkstore_scan_tenants_call", "__alkstore_schedule_check",
+  "__alkstore_schedule_failed_call", "__alkstore_schedule_set_call", "__alkstore_schedule_status_update_refused",
+  "__alkstore_schedules_delete_refused", "__alkstore_schedules_insert_refused", "__alkstore_schedules_update_refused",
+  "__alkstore_send_notice_call", "__alkstore_set_claim_stop_call", "__alkstore_set_dead_notice_call",
+  "__alkstore_set_history_call", "__alkstore_set_limit_call", "__alkstore_set_payload_call",
+  "__alkstore_set_payload_limit_call", "__alkstore_set_progress_call", "__alkstore_set_result_call",
+  "__alkstore_set_schedule_call", "__alkstore_set_shared_limit_call", "__alkstore_settle_batch_ack",
+  "__alkstore_settle_batch_call", "__alkstore_settle_decline", "__alkstore_settle_fail", "__alkstore_settle_heartbeat",
+  "__alkstore_settle_release", "__alkstore_settle_retry", "__alkstore_shared_limits_delete_refused",
+  "__alkstore_shared_limits_insert_refused", "__alkstore_shared_limits_update_refused", "__alkstore_skip_until_call",
+  "__alkstore_start_deleting_call", "__alkstore_start_search_call", "__alkstore_store_limit_call",
+  "__alkstore_store_payload_call", "__alkstore_subscribe_call", "__alkstore_sweep_expired_call",
+  "__alkstore_sweep_expired_check", "__alkstore_sweep_step_call", "__alkstore_sweep_step_last", "__alkstore_take_call",
+  "__alkstore_take_over_call", "__alkstore_tell_stand_in_call", "__alkstore_trigger_run_call",
+  "__alkstore_trigger_schedule_call", "__alkstore_trim_stream_call", "__alkstore_trim_stream_check",
+  "__alkstore_unschedule_call", "__alkstore_unsubscribe_call", "__alkstore_walk_batch_call"]
 }'
 -- End of generated lines
 ) kind, json_each(kind.value) name

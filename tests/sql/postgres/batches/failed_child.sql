@@ -1,6 +1,6 @@
 -- A parent does not run after a failed child. Parents are in queue p and children in queue c, unless a test needs another.
 BEGIN;
-SELECT plan(23);
+SELECT plan(25);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -289,7 +289,6 @@ SELECT pg_temp.verdict('[add-children] always applies to the whole batch, and no
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
-SELECT alkstore.add_children('p', 1, 'c', '{}', always => true);
 SELECT alkstore.enqueue('c', '2');
 SELECT alkstore.add_children('p', 1, 'c', '{2}', always => false);
 SELECT alkstore.add_children('other', 1, 'c', '{}', always => true);
@@ -299,7 +298,7 @@ SELECT alkstore.add_children('p', 1, 'c', '{}', always => true);
 SELECT alkstore.revive('p', 1);
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
 SELECT pg_temp.expect($$ SELECT job_id, attempts, last_error FROM alkstore.dead_jobs ORDER BY job_id $$, '1|0|job 2 is cancelled');
-SELECT pg_temp.verdict('[add-children] always has no effect on a job that has no child, or in a call that returns false');
+SELECT pg_temp.verdict('[add-children] always has no effect in a call that returns false');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1'), alkstore.enqueue('c', '2');
@@ -308,6 +307,24 @@ SELECT alkstore.cancel('c', 2);
 SELECT pg_temp.advance(-5);
 SELECT pg_temp.expect($$ SELECT alkstore.next_due('p') <= alkstore._now() $$, 'true');
 SELECT pg_temp.verdict('[next-due] the parent of a failed child is due even if the clock has gone back');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1'), alkstore.enqueue('c', '2');
+SELECT alkstore.add_children('p', 1, 'c', '{}', always => true);
+SELECT alkstore.add_children('p', 1, 'c', '{2}');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$);
+SELECT alkstore.cancel('c', 2);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT pg_temp.verdict('[add-children] always is kept for children that are added later');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.add_children('p', 1, 'c', '{}', always => true);
+SELECT pg_temp.expect($$ SELECT job_id, total FROM alkstore.batches $$, '1|0');
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');
+SELECT alkstore.ack('p', 1, 1);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.batches $$);
+SELECT pg_temp.verdict('[add-children] a job with always and no children runs, and its empty batch ends with it');
 
 SELECT * FROM finish();
 ROLLBACK;

@@ -403,9 +403,8 @@ INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('p', 'w', 9);
 SELECT job_id FROM alkstore_claimed ORDER BY job_id;
 --> 1
 
--- [add-children] always has no effect on a job that has no child, or in a call that returns false
+-- [add-children] always has no effect in a call that returns false
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
-INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('p', 1, 1);
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('c', '2');
 INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) VALUES ('p', 1, 'c', 2, 0);
 INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('other', 1, 1);
@@ -436,3 +435,26 @@ INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id, always) 
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
 SELECT job_id FROM alkstore_claimed;
 --> 1
+
+-- [add-children] always is kept for children that are added later
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1'), ('c', '2');
+INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('p', 1, 1);
+INSERT INTO alkstore_add_children(queue, job_id, child_queue, child_id) VALUES ('p', 1, 'c', 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+SELECT job_id FROM alkstore_claimed;
+--> (no rows)
+INSERT INTO alkstore_cancel(queue, job_id) VALUES ('c', 2);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+SELECT job_id FROM alkstore_claimed;
+--> 1
+
+-- [add-children] a job with always and no children runs, and its empty batch ends with it
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('p', 1, 1);
+SELECT job_id, total FROM alkstore_batches;
+--> 1|0
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'w');
+INSERT INTO alkstore_ack(queue, job_id, attempt) VALUES ('p', 1, 1) RETURNING job_id;
+--> 1
+SELECT job_id FROM alkstore_batches;
+--> (no rows)
