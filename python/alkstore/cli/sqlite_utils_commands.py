@@ -20,7 +20,7 @@ from .._ops.text.timestamps import timestamp
 from ..errors import AlkstoreError
 from ..store import open as open_store
 from ..store import run_installer
-from .payloads import enqueue_lines, read_payload
+from .payloads import enqueue_lines, read_payload, refuse_job_row
 
 _PAGE_SIZE = 1000
 
@@ -106,7 +106,8 @@ def enqueue(path: str, queue: str, payload: str, lines: bool, **options: Any) ->
             for job_id in enqueue_lines(store, store.queue(queue), payload, options):
                 click.echo(job_id)
         else:
-            click.echo(store.queue(queue).enqueue(read_payload(payload, store), **options))
+            text = refuse_job_row(read_payload(payload, store))
+            click.echo(store.queue(queue).enqueue(text, **options))
 
 
 @_existing_database_path

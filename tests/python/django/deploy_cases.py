@@ -1,6 +1,7 @@
 """Deploys that change a task or ALKSTORE_NAME. test_deploys.py runs this in the example project."""
 
 import logging
+import re
 from contextlib import ExitStack
 from functools import wraps
 from importlib import import_module
@@ -13,11 +14,12 @@ from alkstore import InvalidOption, StopToken
 from alkstore.django import store
 from alkstore.django.deploy.project import Loader, _describe
 from alkstore.django.framework import Task
-from alkstore.django.tasks import Cron, task_options
+from alkstore.django.tasks import Cron, run, task_options
 from alkstore.tasks.core.deploy.startup import Startup
 from alkstore.tasks.core.schedules.keyed_schedules import KeyedSchedules
 from alkstore.tasks.core.schedules.periodic import register
 from alkstore.tasks.core.schedules.schedule_rows import PeriodicTask, stored_schedules
+from alkstore.testing import drain
 
 task = import_module(Task.__module__.removesuffix(".base")).task
 YEARLY = Cron("0 8 1 1 *", "Asia/Tokyo")
@@ -33,6 +35,10 @@ def with_language(function):
 
 @task(queue_name="emails", takes_context=True)
 def report(context, customer, layout): ...
+
+
+@task(takes_context=True)
+def close(context, customer=None): ...
 
 
 @task
@@ -66,6 +72,14 @@ def schedule_earlier(name, queue, key, *args):
 
 
 class Deploys(TransactionTestCase):
+    def test_a_task_does_not_run_without_its_misplaced_arguments(self):
+        queue, call = store.queue("default"), {"task": close.module_path}
+        own_keys = {"kwargs": {}, "context": "web", "source": 1}
+        queue.enqueue_batch([call | {"customer": 7}, call | {"payload": "{}"}, call | own_keys])
+        drain(store, {"default": run})
+        errors = sorted(job.last_error for job in queue.dead_jobs())
+        assert [re.search(r'has "(\w+)" beside', it)[1] for it in errors] == ["customer", "payload"]
+
     def test_jobs_of_a_task_without_overlap_run_one_at_a_time(self):
         schedule_earlier("poll", "default", 1)
         [message] = start()[1]

@@ -6,7 +6,7 @@ import pytest
 
 import alkstore
 from alkstore._calls import reserved
-from alkstore.tasks.arguments import hints
+from alkstore.tasks.arguments import values
 from tests.harness.releases import ROOT
 
 pytestmark = pytest.mark.slow
@@ -22,7 +22,9 @@ DEFINED = [
 def test_the_page_lists_exactly_the_defined_names():
     page = (ROOT / "docs/reference/reserved-names.md").read_text(encoding="utf-8")
     listed = re.findall(r"^\| `(.+?)` \|", page, re.MULTILINE)
-    assert sorted(listed) == sorted([*DEFINED, hints._ZONE, hints._UNSET, hints._KEY])
+    assert sorted(listed) == sorted(
+        [*DEFINED, values.ZONE, values.UNSET, values.DEFAULTS, values.KEY]
+    )
 
 
 def test_the_sql_has_the_same_names_with_the_reserved_prefix():

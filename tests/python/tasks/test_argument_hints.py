@@ -110,12 +110,31 @@ def test_unset_fields_keep_the_callers_values_and_stay_unset(app):
 
 def test_the_payload_has_complete_arguments_beside_the_hints(app):
     task, _ = declare(app, Visit)
+    hints = {"at": {"$zone": "Europe/Berlin"}, "$unset": ["remind"], "$defaults": {"remind": True}}
     assert task.get_job(task.enqueue(Visit(startsAt=NINE))).payload == {
         "task": "task",
         "args": [{"startsAt": "2027-03-22T09:00:00+01:00", "remind": True}],
         "kwargs": {},
-        "hints": {"args": {"0": {"at": {"$zone": "Europe/Berlin"}, "$unset": ["remind"]}}},
+        "hints": {"args": {"0": hints}},
     }
+
+
+def test_a_corrected_field_counts_as_set(app):
+    class Trip(BaseModel):
+        first: Visit = Visit()
+        change: Change
+
+    task, received = declare(app, list[Trip])
+    job_id = task.enqueue([Trip(change=Change()), Trip(change=Change())])
+    payload = task.get_job(job_id).payload
+    payload["args"][0][1]["change"]["newsletter"] = False
+    payload["args"][0][1]["first"]["startsAt"] = "2027-03-22T10:00:00+01:00"
+    assert app.store.queue("default").set_payload(job_id, payload)
+    drain(app)
+    assert [trip.model_dump(exclude_unset=True) for trip in received[0]] == [
+        {"change": {}},
+        {"change": {"newsletter": False}, "first": {"at": NINE.replace(hour=10)}},
+    ]
 
 
 @pytest.mark.parametrize(

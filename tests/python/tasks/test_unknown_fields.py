@@ -1,11 +1,21 @@
-"""A field that its class does not declare is refused, like an unknown parameter."""
+"""A task gets every field that its caller passed, or its job fails with the field's name."""
 
 import dataclasses
 from contextlib import closing
+from datetime import date
 
 import pydantic
 import pytest
-from pydantic import AliasChoices, BaseModel, Field, RootModel, model_serializer, with_config
+from pydantic import (
+    AliasChoices,
+    BaseModel,
+    Field,
+    RootModel,
+    computed_field,
+    model_serializer,
+    model_validator,
+    with_config,
+)
 from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload
@@ -82,6 +92,47 @@ class Tagged(Model):
         return {"kind": "tagged", "id": self.id}
 
 
+class Computed(Model):
+    @computed_field
+    def double(self) -> int:
+        return 2 * self.id
+
+
+class WithInit(BaseModel):
+    """Like every SQLModel."""
+
+    id: int = 0
+    inner: Model | Plain | None = None
+    keys: Keys | None = None
+
+    def __init__(self, number=None, **fields):
+        super().__init__(**fields if number is None else fields | {"id": number})
+
+
+class Migrated(BaseModel):
+    id: int = 0
+    inner: Model | Ignoring | None = None
+
+    @model_validator(mode="before")
+    @classmethod
+    def migrate(cls, fields):
+        fields = fields.get("wrapped", fields)
+        return {key.lower(): item for key, item in fields.items() if key != "obsolete"}
+
+
+class Frozen(BaseModel, frozen=True):
+    id: int
+
+
+class FrozenIgnoring(BaseModel, frozen=True, extra="ignore"):
+    name: str
+
+
+@dataclasses.dataclass
+class Envelope:
+    bodies: dict[int, Keys]
+
+
 def declare(app, annotation):
     def function(value):
         received.append(value)
@@ -116,26 +167,78 @@ def test_an_old_worker_leaves_a_job_with_a_new_field_to_a_new_worker(installed_t
 @pytest.mark.parametrize(
     ("annotation", "value"),
     [
-        *((each, {"id": 1, "secret": 2}) for each in (Model, Plain, Validated, Keys)),
+        *((each, {"id": 1, "secret": 2}) for each in (Model, Plain, Validated, WithInit)),
         (dict[str, list[Model | Plain | None]], {"a": [{"id": 1, "secret": 2}]}),
         (Node, {"children": [{"children": [], "secret": 2}]}),
         (Ignoring, {"inner": {"id": 1, "secret": 2}}),
         (Allowing, {"inner": {"id": 1, "secret": 2}}),
         (Outer, {"type": {}, "default": {"id": 1, "secret": 2}}),
         (Outer, {"type": {}, "default": {"id": 1}, "secret": 2}),
-        (tuple[OpenKeys, Keys], [{"id": 1}, {"id": 1, "secret": 2}]),
+        (list[WithInit], [{"inner": {"id": 1, "secret": 2}}]),
+        (Migrated, {"wrapped": {"inner": {"id": 1}, "secret": 2}}),
+        (Migrated, {"SECRET": 2}),
+        (set[Frozen | FrozenIgnoring], [{"name": "a", "more": 2}, {"id": 1, "secret": 2}]),
+        (RootModel[list[Model]], [{"id": 1, "secret": 2}]),
         (Aliased, {"one": {"more": 1}, "secret": 2}),
         (Aliased, {"one": {}, "2": {"7": {"inner": {"id": 1, "secret": 2}}}}),
         (WideKeys, {"inner": {"id": 1, "secret": 2}, "more": 1}),
-        (Camel, {"dryRun": True}),
         (Tagged, {"id": 1, "kind": "tagged", "secret": 2}),
     ],
 )
 def test_an_unknown_field_is_refused(app, annotation, value):
     received, error = run_stored(app, annotation, value)
     assert received == []
-    assert "Unknown field. Declare it, or set extra='ignore'" in error
-    assert "secret" not in error
+    assert ".secret: Unknown field. Declare it, or set extra='ignore'" in error
+
+
+def test_an_alias_that_is_only_written_cannot_change_the_value(app):
+    assert "value.dryRun: Unknown field" in run_stored(app, Camel, {"dryRun": True})[1]
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value", "expected"),
+    [
+        (WithInit, {"number": 7}, WithInit(id=7)),
+        (WithInit, {"number": 0}, WithInit()),
+        (Migrated, {"ID": 7, "obsolete": 1}, Migrated(id=7)),
+        (tuple[Migrated, Ignoring], [{"obsolete": 1}, {"more": 1}], (Migrated(), Ignoring())),
+        (Computed, {"id": 1, "double": 2}, Computed(id=1)),
+    ],
+)
+def test_a_key_that_the_class_handles_itself_is_known(app, annotation, value, expected):
+    assert run_stored(app, annotation, value) == ([expected], None)
+
+
+@pytest.mark.parametrize(("base", "extra"), [(Model, None), (Model, "forbid"), (WithInit, None)])
+@pytest.mark.parametrize("alias", [None, "oldLayout"])
+def test_a_field_that_was_never_set_can_be_removed(app, base, alias, extra):
+    class After(base, **{"extra": extra} if extra else {}):
+        pass
+
+    class Before(After):
+        old_layout: bool = Field(False, alias=alias)
+
+    key, queue = alias or "old_layout", app.store.queue("default")
+    with closing(App(":memory:")) as other:
+        old, _ = declare(other, dict[int, list[Before]])
+        values = Before(id=1), Before(id=2, **{key: False}), Before(id=3)
+        payloads = [old.get_job(old.enqueue({7: [each]})).payload for each in values]
+    payloads[2]["args"][0]["7"][0][key] = True
+    task, received = declare(app, dict[int, list[After]])
+    _, *refused = queue.enqueue_batch(payloads)
+    drain(app)
+    assert received == [{7: [After(id=1)]}]
+    for job_id in refused:
+        assert f"value.*.0.{key}: Unknown field" in task.get_status(job_id).error
+
+
+def test_a_field_can_be_removed_if_the_hints_have_only_its_name(app):
+    _, received = declare(app, Model)
+    hints = {"args": {"0": {"$unset": ["old"]}}}
+    payload = {"task": "task", "args": [{"id": 1, "old": False}], "hints": hints}
+    app.store.queue("default").enqueue(payload)
+    drain(app)
+    assert received == [Model(id=1)]
 
 
 @pytest.mark.parametrize(
@@ -144,6 +247,7 @@ def test_an_unknown_field_is_refused(app, annotation, value):
         (Ignoring, {"more": 2}, Ignoring()),
         (Allowing, {"more": 2}, Allowing(more=2)),
         (OpenKeys, {"id": 1, "more": 2}, {"id": 1}),
+        (set[FrozenIgnoring], [{"name": "a", "more": 2}], {FrozenIgnoring(name="a")}),
         (WideKeys, {"inner": {"id": 1}, "more": 2}, {"inner": Model(id=1), "more": 2}),
         (RootModel[list[Ignoring]], [{"more": 2}], RootModel[list[Ignoring]]([Ignoring()])),
         (tuple[Ignoring, Camel], [{"more": 2}, {"dryRun": False}], (Ignoring(), Camel())),
@@ -179,19 +283,50 @@ def test_a_key_that_the_class_itself_writes_is_known(app, value, stored):
     assert received == [value]
 
 
-def test_an_enqueue_refuses_an_undeclared_key(app):
-    task, _ = declare(app, list[Keys])
-    with pytest.raises(InvalidPayload, match=r"value\.0\.\*: Unknown field"):
-        task.enqueue([{"id": 1, "amount": 500}])
+MORE = {"id": 1, "more": {"items": [1, None]}}
+
+
+@pytest.mark.parametrize(
+    ("annotation", "value"),
+    [
+        (Keys, MORE),
+        (list[Keys | Node | None], [MORE, Node(children=[]), None]),
+        (Envelope, Envelope({7: MORE})),
+        (tuple[Keys, Camel, Allowing], (MORE, Camel(dry_run=True), Allowing(more=2))),
+    ],
+)
+def test_the_undeclared_keys_of_a_typed_dict_reach_the_task(app, annotation, value):
+    task, received = declare(app, annotation)
+    task.enqueue(value)
+    drain(app)
+    assert received == [value]
+
+
+def test_a_typed_dict_in_a_model_keeps_the_keys_of_another_version(app):
+    [value], _ = run_stored(app, WithInit, {"keys": MORE})
+    assert value.keys == MORE
+
+
+@pytest.mark.parametrize(
+    ("annotation", "item", "reason"),
+    [
+        (list[Model], 500, r"value\.0\.amount: Unknown field"),
+        (list[Keys], date.min, r"value\[0\]\[\*\] has the type date, but .* receive str"),
+    ],
+)
+def test_an_enqueue_refuses_a_key_that_would_not_arrive(app, annotation, item, reason):
+    task, _ = declare(app, annotation)
+    with pytest.raises(InvalidPayload, match=reason):
+        task.enqueue([{"id": 1, "amount": item}])
     assert enqueued(task) == []
 
 
 def test_an_enqueue_follows_the_choice_of_each_class(app):
-    task, received = declare(app, tuple[Keys, WideKeys, Allowing])
+    task, received = declare(app, tuple[Model, WideKeys, Allowing])
     others = {"inner": Model(id=1), "more": 2}, Allowing(more=2)
-    with pytest.raises(InvalidPayload, match=r"value\.0\.\*: Unknown field"):
+    with pytest.raises(InvalidPayload, match=r"value\.0\.more: Unknown field"):
         task.enqueue(({"id": 1, "more": 2}, *others))
-    task.enqueue(value := ({"id": 1}, *others))
+    task.enqueue(value := (Model(id=1), *others))
     drain(app)
     assert received == [value]
 

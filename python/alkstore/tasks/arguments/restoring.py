@@ -1,0 +1,238 @@
+"""Compares a validated value with its input, so that the task gets all that the caller passed.
+
+One walk gives the value its hints, returns undeclared keys to a TypedDict, and lists the fields
+that any other class has dropped. The value shows which class pydantic chose for each object.
+"""
+
+from __future__ import annotations
+
+from collections import deque
+from collections.abc import Collection, Iterable, Mapping
+from contextlib import suppress
+from dataclasses import is_dataclass
+from datetime import datetime, time
+from functools import lru_cache
+from typing import Any, TypeAlias
+
+from pydantic import AliasChoices, BaseModel, RootModel
+from pydantic_core import to_json
+
+from ...errors import InvalidPayload
+from .values import DEFAULTS, KEY, SEQUENCES, UNSET, ZONE, Hints, find_zone, parts_of, step_of
+
+Place: TypeAlias = tuple[Any, ...]  # the keys and positions that lead to a part of the input
+
+
+class Classes:
+    """The settings of the classes in an annotation. `nodes` are the dicts of its core schema."""
+
+    def __init__(self, nodes: Iterable[dict[str, Any]]) -> None:
+        self.with_init: set[type] = set()
+        self.accepting: set[type] = set()  # their `extra` is "ignore" or "allow"
+        self.typed_dicts: list[tuple[set[str], bool]] = []  # the keys, and whether it sets `extra`
+        for node in nodes:
+            if (kind := node.get("type")) in ("model", "dataclass", "typed-dict"):
+                extra = node.get("config", {}).get("extra_fields_behavior")
+                if kind == "typed-dict":
+                    self.typed_dicts.append((set(node["fields"]), extra is not None))
+                elif extra in ("ignore", "allow"):
+                    self.accepting.add(node["cls"])
+                if node.get("custom_init"):
+                    self.with_init.add(node["cls"])
+
+    def choices(self, declared: Collection[Any], key: Any) -> list[bool]:
+        """For each TypedDict that can have these keys and lacks `key`: whether it sets `extra`."""
+        fitting = (each for each in self.typed_dicts if each[0].issuperset(declared))
+        return [sets_extra for names, sets_extra in fitting if key not in names]
+
+
+class Walk:
+    """Completes one value. `reported` are the keys that pydantic refuses with `extra="forbid"`.
+
+    The other keys without a field are not lost: a validator or an alias has read them.
+    """
+
+    def __init__(
+        self,
+        path: str,
+        classes: Classes,
+        reported: Collection[Any] = (),
+        *,
+        adds_defaults: bool = False,  # to the hints, as the producer does
+    ) -> None:
+        self.unknown: list[tuple[Place, Any]] = []  # the dropped fields, with their values
+        self.unmet = set(reported)  # in the end, the keys that a validator has added
+        self._path, self._classes, self._reported = path, classes, reported
+        self._adds_defaults = adds_defaults
+        self._checks_all = bool(reported or classes.with_init)
+
+    def visit(
+        self, given: Any, value: Any, hints: Hints, place: Place = (), in_init: bool = False
+    ) -> Any:
+        """Return the completed value. This may change all three.
+
+        Pydantic reports no key within a model that has its own `__init__`, which `in_init` marks.
+        """
+        if not hints and (given is value or not self._checks_all or not _keys(given)):
+            return value
+        if isinstance(value, datetime | time):
+            return _in_zone(self._path, value, hints[ZONE]) if ZONE in hints else value
+        in_init = in_init or type(value) in self._classes.with_init
+        if isinstance(value, RootModel):
+            value.__dict__["root"] = self.visit(
+                given, value.root, hints_at(hints, "root"), place, in_init
+            )
+            given, hints = None, {UNSET: hints.get(UNSET)}
+        self.unmet.difference_update(_keys(given))
+        sources, changes = sources_of(given, value, self._reported), {}
+        for step, item in parts_of(value).items():
+            key = sources.get(step)
+            inner = hints_at(hints, str(step))
+            if inner or (self._checks_all and key is not None):
+                source = None if key is None else given[key]
+                if (new := self.visit(source, item, inner, (*place, key), in_init)) is not item:
+                    changes[step] = new
+        value = self._with_changes(value, changes, hints)
+        if isinstance(value, BaseModel) and isinstance(hints.get(UNSET), list):
+            self._restore_unset(given if type(given) is dict else {}, value, hints, sources)
+        if self._checks_all and isinstance(value, set | frozenset):
+            self._check_set(given, value, place, in_init)
+        elif self._checks_all:
+            read = set(sources.values())
+            for key in [key for key in _keys(given) if key not in read]:
+                self._check_unread(given, value, (*place, key), in_init)
+        return value
+
+    def _restore_unset(
+        self, given: dict[str, Any], model: BaseModel, hints: Hints, sources: dict[str, str]
+    ) -> None:
+        """Mark the unset fields that nobody has edited, and take removed ones out of the input."""
+        names = {sources.get(name, name): name for name in map(str, hints[UNSET])}
+        stored = {key: given[key] for key in names if key in given}
+        if self._adds_defaults and stored:
+            hints[DEFAULTS] = stored
+        defaults = hints_at(hints, DEFAULTS) or stored
+        edited = {key for key in defaults if key in given and given[key] != defaults[key]}
+        model.model_fields_set.difference_update(names[key] for key in names.keys() - edited)
+        for key in defaults.keys() - edited - {*sources.values()}:
+            given.pop(key, None)
+
+    def _check_set(self, given: Any, value: Iterable[Any], place: Place, in_init: bool) -> None:
+        """A set has lost its order, so compare each input with the class that reads most of it."""
+        samples = {type(item): item for item in value}.values()
+        for source in given if type(given) is list else ():
+            item = max(samples, key=lambda each: len(sources_of(source, each)), default=None)
+            self.visit(source, item, {}, (*place, None), in_init)
+
+    def _check_unread(self, given: Any, value: Any, place: Place, in_init: bool) -> None:
+        """Decide about a part of the input that has no counterpart in the value."""
+        key = place[-1]
+        if type(value) in self._classes.accepting:
+            return
+        if type(given) is not dict or not (key in self._reported or in_init):
+            self.visit(given[key], None, {}, place)  # a validator may have moved it
+        elif type(value) is dict and (choices := self._classes.choices(value, key)):
+            if not all(choices):
+                value[key] = given[key]
+        elif key in self._reported or _ignores(value, given, key):
+            self.unknown.append((place, given[key]))
+
+    def _with_changes(self, value: Any, changes: dict[Any, Any], hints: Hints) -> Any:
+        """Replace parts of a container, without running a model's validators again."""
+        if isinstance(value, dict) and hints:
+            pairs = [(step_of(key), key, item) for key, item in value.items()]
+            value.clear()
+            for step, key, item in pairs:
+                value[self.visit(None, key, hints_at(hints, step, KEY))] = changes.get(step, item)
+        elif changes and isinstance(value, tuple | set | frozenset):
+            items = (parts_of(value) | changes).values()
+            return getattr(value, "_make", type(value))(items)  # a named tuple has _make
+        else:
+            for step, item in changes.items():
+                _set_part(value, step, item)
+        return value
+
+
+def hints_at(hints: Any, *steps: str) -> Hints:
+    """Return a branch. Other programs can write payloads, so it may be missing or malformed."""
+    for step in steps:
+        hints = hints.get(step) if isinstance(hints, dict) else None
+    return hints if isinstance(hints, dict) else {}
+
+
+def _keys(given: Any) -> Collection[Any]:
+    if type(given) is dict:
+        return given
+    return range(len(given)) if type(given) in (list, tuple) else ()
+
+
+def sources_of(given: Any, value: Any, reported: Collection[Any] = ()) -> dict[Any, Any]:
+    """Return the key in the input of each of the `parts_of` a value, where it has one."""
+    if type(given) is not dict:
+        is_parallel = isinstance(value, SEQUENCES) and len(value) == len(_keys(given))
+        return {position: position for position in _keys(given)} if is_parallel else {}
+    if isinstance(value, Mapping):
+        sources = {step_of(key): key for key in value if key in given}
+        converted = [step_of(key) for key in value if key not in given]
+        others = [key for key in given if key not in value and key not in reported]
+        if len(converted) == len(others):
+            sources.update(zip(converted, others, strict=True))
+        return sources
+    parts, aliases = parts_of(value), _aliases(type(value))
+    by_name = {key: key for key in given if key in parts and key not in aliases}
+    return by_name | {aliases[key]: key for key in given if key in aliases}
+
+
+@lru_cache
+def _aliases(kind: Any) -> dict[str, str]:
+    """Return the names of the fields of a model or a pydantic dataclass, by their aliases."""
+    aliases = {}
+    for name, field in getattr(kind, "__pydantic_fields__", {}).items():
+        alias = field.validation_alias
+        for each in alias.choices if isinstance(alias, AliasChoices) else [alias]:
+            if isinstance(each, str):
+                aliases[each] = name
+    return aliases
+
+
+def _ignores(value: Any, given: dict[str, Any], key: str) -> bool:
+    """True unless the key affects the value, as when a model's `__init__` takes it."""
+    if not isinstance(value, BaseModel):
+        return is_dataclass(value)
+    others = {name: item for name, item in given.items() if name != key}
+    with suppress(ValueError, TypeError):
+        without = type(value).model_validate_json(to_json(others), by_name=True)
+        with_key = type(value).model_validate_json(to_json(given), by_name=True)
+        return _set_parts(without) == _set_parts(with_key)
+    return False
+
+
+def _set_parts(model: BaseModel) -> tuple[Any, ...]:
+    return model.model_dump_json(exclude_unset=True, warnings=False), model.__pydantic_private__
+
+
+def _set_part(owner: Any, step: Any, item: Any) -> None:
+    """Unlike an assignment, this works on a frozen object, and leaves an unset field unset."""
+    if isinstance(owner, list | deque):
+        owner[step] = item
+        return
+    if isinstance(owner, BaseModel):
+        for others in (owner.model_extra or {}, owner.__pydantic_private__ or {}):
+            if step in others:
+                others[step] = item
+                return
+    object.__setattr__(owner, step, item)
+
+
+def _in_zone(path: str, value: datetime | time, name: Any) -> datetime | time:
+    if (zone := find_zone(name)) is None:
+        raise InvalidPayload(
+            f"{path} has a time zone that this worker does not know: run pip install --upgrade "
+            "tzdata"
+        )
+    if isinstance(value, time) or value.tzinfo is None:
+        return value.replace(tzinfo=zone)
+    for fold in (0, 1):  # unlike astimezone(), this keeps a local time that the clocks skip
+        if (local := value.replace(tzinfo=zone, fold=fold)).utcoffset() == value.utcoffset():
+            return local
+    return value.astimezone(zone)  # the zone's rules have changed, or the payload was edited
