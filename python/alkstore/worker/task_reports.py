@@ -14,6 +14,7 @@ from .._calls.workers import check_in_tasks
 from .._consume.maintenance import Maintenance
 from .._engines.interface import Session
 from ..errors import Busy, StoreClosed, Unavailable
+from .busy_warning import BusyWarning
 
 # The limits of the contract's [check-in-tasks] clause. One more entry is left for "(other)".
 _MAX_NAMES = 255
@@ -26,14 +27,21 @@ _MS = timedelta(milliseconds=1)
 
 
 class TaskMaintenance(Maintenance):
-    """Adds `check_in_tasks` to the maintenance thread.
+    """Adds `check_in_tasks` and the `BusyWarning` to the maintenance thread.
 
     The call has its own counters and statements, so that neither it nor `check_in` is repeated or
     left out when the other fails. Attempts whose route names no task count as `default_task`.
     """
 
-    def __init__(self, *arguments: Any, default_task: str = "", **options: Any) -> None:
+    def __init__(
+        self,
+        *arguments: Any,
+        busy_warning: BusyWarning | None = None,
+        default_task: str = "",
+        **options: Any,
+    ) -> None:
         super().__init__(*arguments, **options)
+        self._busy_warning = busy_warning
         self._default_task = default_task
         self._unsent: dict[str, dict[str, _Counts]] = defaultdict(lambda: defaultdict(_Counts))
         self._refused_until = 0.0
@@ -57,6 +65,8 @@ class TaskMaintenance(Maintenance):
         interval_s = super()._check_in(session)
         if not self._stopping:
             self._report_tasks(session)
+            if self._busy_warning:
+                self._busy_warning.check(session, time.monotonic())
         return interval_s
 
     def _check_out(self, session: Session) -> None:

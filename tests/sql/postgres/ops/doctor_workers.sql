@@ -1,6 +1,6 @@
 -- Doctor's findings about silent workers, and about jobs that wait beside a worker
 BEGIN;
-SELECT plan(9);
+SELECT plan(10);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -128,6 +128,27 @@ SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor W
   'warning|falls behind|5 minutes behind: 1 job is ready to run');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '1');
 SELECT pg_temp.verdict('[doctor] falls behind: a notice after a minute beside an idle worker');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'r', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'r', worker_id => 'w');
+SELECT pg_temp.advance(10);
+SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w');
+SELECT alkstore.enqueue(queue => 'q/tenant=a', payload => '1');
+SELECT pg_temp.advance(45);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 s');
+SELECT alkstore.set_limit(queue => 'q', concurrency => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT alkstore.set_limit(queue => 'q');
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 3, busy => 1);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
+SELECT pg_temp.verdict('[doctor] falls behind: a notice after 45 seconds if all handlers are busy, which names the longest-running job');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);

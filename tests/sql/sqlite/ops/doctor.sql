@@ -56,8 +56,8 @@ UPDATE test_clock SET now = now + 301;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 1, 1);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('p', 'one that does not check in');
 SELECT * FROM alkstore_doctor WHERE finding <> 'wrong clock';
---> warning|falls behind|p|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
---> warning|falls behind|q|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- add workers, or make the handler faster
+--> warning|falls behind|p|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'p' ORDER BY minute DESC LIMIT 60;  -- raise --concurrency, add workers, or make the handler faster
+--> warning|falls behind|q|5 minutes behind: 2 jobs are ready to run|SELECT * FROM alkstore_activity WHERE queue = 'q' ORDER BY minute DESC LIMIT 60;  -- raise --concurrency, add workers, or make the handler faster
 
 -- [doctor] paused: a paused queue has jobs that have been ready for over an hour
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');

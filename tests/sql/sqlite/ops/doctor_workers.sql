@@ -130,6 +130,29 @@ SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
 SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%a worker is idle%';
 --> 1
 
+-- [doctor] falls behind: a notice after 45 seconds if all handlers are busy, which names the longest-running job
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('r', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('r', 'w');
+UPDATE test_clock SET now = now + 10;
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q/tenant=a', '1');
+UPDATE test_clock SET now = now + 45;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r', 2, 1);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+UPDATE test_clock SET now = now + 1;
+SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
+--> notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 s
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+INSERT INTO alkstore_set_limit(queue) VALUES ('q');
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 3, 1);
+SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
+--> 0
+
 -- [doctor] a worker with a busy handler or a claim in any queue is not idle
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('r', '1', 90000);
