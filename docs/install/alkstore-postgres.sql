@@ -14005,11 +14005,13 @@ work AS MATERIALIZED (
     sum(j.jobs * (j.condition IN ('ready', 'lapsed'))::int)::bigint AS claimable,
     min(j.since) FILTER (WHERE j.condition IN ('ready', 'lapsed')) AS since,
     sum(j.jobs * (j.condition = 'processing')::int)::bigint AS processing,
-    sum(j.jobs * (j.condition = 'expired')::int)::bigint AS expired, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id
+    sum(j.jobs * (j.condition = 'expired')::int)::bigint AS expired, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id,
+    min(j.first_claim) FILTER (WHERE j.condition = 'processing') AS first_claim
   FROM (
     -- Grouping twice compares the conditions once for each group instead of each job.
     SELECT
       j.queue, j.condition, j.worker_id, count(*) AS jobs, min(j.expires_at) AS expires_at, max(j.job_id) AS job_id,
+      min(ARRAY[date_part('epoch', j.claimed_at)::bigint, j.job_id]) FILTER (WHERE j.claimed_at IS NOT NULL) AS first_claim,
       -- A job can be enqueued with a run_at far in the past, so its wait starts no earlier than created_at.
       min(coalesce(j.claim_expires_at, greatest(j.run_at, j.created_at))) AS since
     FROM @alkstore@.jobs j WHERE j.state <> 'dead' GROUP BY 1, 2, 3) j
@@ -14051,14 +14053,21 @@ backlog AS (
   WHERE l.claimable > 0
 ),
 -- The queues that have a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have no claims.
+-- `first_claim` has the time and the job of their oldest claim, if all of their handlers are busy.
 served AS (
-  SELECT w.queue, bool_or(w.busy = 0 AND w.worker_id NOT IN (SELECT k.busy_worker FROM work k WHERE k.processing > 0)) AS has_idle
-  FROM (SELECT w.queue, w.worker_id, max(w.busy) OVER (PARTITION BY w.worker_id) AS busy FROM @alkstore@.workers w) w GROUP BY w.queue
+  SELECT
+    w.queue, bool_or(w.busy = 0 AND k.first_claim IS NULL) AS has_idle,
+    CASE WHEN bool_and(w.handlers BETWEEN 1 AND w.busy) THEN min(k.first_claim) END AS first_claim
+  FROM (SELECT w.queue, w.worker_id, w.handlers, sum(w.busy) OVER (PARTITION BY w.worker_id) AS busy FROM @alkstore@.workers w) w
+  LEFT JOIN (SELECT k.busy_worker, min(k.first_claim) AS first_claim FROM work k GROUP BY 1) k ON k.busy_worker = w.worker_id
+  GROUP BY w.queue
 ),
 behind AS (
   SELECT DISTINCT ON (b.base, b.state)
     b.queue, b.since, c.now - b.since AS waits, b.has_tenants, b.claimable, b.state = 'held by limit shared' AS shared,
     s.queue IS NOT NULL AS is_served, s.has_idle,
+    '; all handlers (--concurrency) are busy, and job ' || s.first_claim[2] || ' has run the longest, for '
+      || date_part('epoch', c.now)::bigint - s.first_claim[1] || ' s' AS all_busy,
     replace(replace(b.state, ' tenant', ''), ' shared', '') AS finding,
     b.claimable || CASE b.claimable WHEN 1 THEN ' job is' ELSE ' jobs are' END || ' ready to run' AS detail
   FROM (
@@ -14067,11 +14076,12 @@ behind AS (
       min(b.since) AS since, sum(b.claimable) AS claimable, bool_or(b.queue <> b.base) AS has_tenants
     FROM backlog b GROUP BY 1, 2, 3) b
   LEFT JOIN served s ON s.queue = b.base, clock c
-  WHERE b.since < c.now - interval '1 minute' ORDER BY b.base, b.state, b.since, b.queue
+  WHERE b.since < c.now - CASE WHEN b.state = 'falls behind' AND s.first_claim IS NOT NULL THEN interval '45 s' ELSE '1 minute' END
+  ORDER BY b.base, b.state, b.since, b.queue
 ),
 -- The tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 flood AS (
-  SELECT t.queue, t.base, t.since, t.claimable, b.claimable AS total
+  SELECT t.queue, t.base, t.since, t.claimable, b.claimable AS total, b.all_busy
   FROM behind b JOIN backlog t ON t.base = b.queue AND t.state = b.finding, clock c
   WHERE b.finding = 'falls behind' AND t.queue NOT IN (t.base, t.base || '/tenant=__alkstore_notices')
     AND t.claimable >= greatest(100, 0.75 * b.claimable) AND t.since < c.now - interval '5 minutes'
@@ -14130,19 +14140,21 @@ SELECT
 FROM behind b WHERE b.finding = 'no worker'
 UNION ALL
 SELECT
-  CASE WHEN b.waits > interval '5 minutes' THEN 'warning' ELSE 'notice' END, b.finding, b.queue, b.since, 'behind: ' || b.detail,
+  CASE WHEN b.waits > interval '5 minutes' THEN 'warning' ELSE 'notice' END, b.finding, b.queue, b.since,
+  concat('behind: ', b.detail, b.all_busy),
   'SELECT * FROM %1$s.activity WHERE queue = %2$s ORDER BY minute DESC LIMIT 60;  -- '
     || CASE WHEN b.has_idle THEN 'a worker is idle, so read its log, and look for an open transaction that has locked these jobs'
-      ELSE 'add workers, or make the handler faster' END
+      ELSE 'raise --concurrency, add workers, or make the handler faster' END
     || CASE WHEN b.has_tenants THEN '; to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' ELSE '' END
 FROM behind b
-WHERE b.finding = 'falls behind' AND (b.has_idle OR b.waits > interval '5 minutes') AND b.queue NOT IN (SELECT f.base FROM flood f)
+WHERE b.finding = 'falls behind' AND (b.has_idle OR b.all_busy IS NOT NULL OR b.waits > interval '5 minutes')
+  AND b.queue NOT IN (SELECT f.base FROM flood f)
 UNION ALL
 SELECT
   'warning', 'flooding tenant', f.queue, f.since,
   format('behind: one tenant has %s of the %s jobs that are ready to run', f.claimable, f.total) || coalesce((
     SELECT ', within its limit of ' || l.rate || ' per ' || l.per_s || ' s' FROM @alkstore@.limits l
-    WHERE l.queue IN (f.queue, f.base || '/tenant=') ORDER BY l.queue DESC LIMIT 1), ''),
+    WHERE l.queue IN (f.queue, f.base || '/tenant=') ORDER BY l.queue DESC LIMIT 1), '') || coalesce(f.all_busy, ''),
   'SELECT task, count(*) FROM %1$s.live_job_details WHERE full_queue = %2$s GROUP BY task;  -- '
     || CASE WHEN f.base IN (SELECT w.base FROM work w WHERE w.processing > 0 AND w.queue <> w.base) THEN ''
       ELSE 'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants; otherwise ' END
@@ -15473,23 +15485,30 @@ BEGIN
   END LOOP;
 END $$;
 
--- Upgrade step from versions before 0.33.0, whose claims read a shared limit from its own row (limits/shared_limit.sql). The queue's
--- row takes over the state of the slower rate, so that no job starts early.
+-- Upgrade step from versions before 0.33.0. Their claims read a shared limit from its own row (limits/shared_limit.sql), and the
+-- queue's row did not cover its tenants. That row now opens when both rates would have, so that no job starts early.
 --
 -- Changes: _queue_limit, and the column slot in _job.
 DO $$
 DECLARE
-  shared record;
+  old record;
 BEGIN
   IF (nullif(current_setting('alkstore.upgrade_from'), '')::int[] < '{0,33,0}') IS NOT TRUE THEN
     RETURN;
   END IF;
-  FOR shared IN SELECT substr(s.queue, 19) AS base, s.* FROM @alkstore@._queue_limit s WHERE starts_with(s.queue, '__alkstore_shared_') LOOP
-    PERFORM @alkstore@._store_limit('__alkstore_plain_' || l.queue, l.concurrency, l.rate, l.per_s, false, NULL)
-    FROM @alkstore@._queue_limit l WHERE l.queue = shared.base;
-    UPDATE @alkstore@._queue_limit l SET rate = shared.rate, per_s = shared.per_s, next_tick = shared.next_tick, reopens_at = shared.reopens_at
-    WHERE l.queue = shared.base AND coalesce(shared.rate * l.per_s <= l.rate * shared.per_s, l.rate IS NULL);
-    PERFORM @alkstore@._merge_limits(shared.base);
+  FOR old IN
+    SELECT l.*, l AS whole, s.queue IS NOT NULL AS has_shared,
+      greatest((l.next_tick + l.rate - 1) / l.rate, (s.next_tick + s.rate - 1) / s.rate) AS opens_at
+    FROM @alkstore@._queue_limit l LEFT JOIN @alkstore@._queue_limit s ON s.queue = '__alkstore_shared_' || l.queue
+    WHERE strpos(l.queue, '/tenant=') = 0 AND NOT @alkstore@._is_limit_setting(l.queue)
+  LOOP
+    IF old.has_shared THEN
+      PERFORM @alkstore@._store_limit('__alkstore_plain_' || old.queue, old.concurrency, old.rate, old.per_s, false, NULL);
+      PERFORM @alkstore@._merge_limits(old.queue);
+      UPDATE @alkstore@._queue_limit l SET next_tick = old.opens_at * l.rate WHERE l.queue = old.queue AND l.rate IS NOT NULL;
+    ELSE  -- the tenants' claims take their slots
+      PERFORM @alkstore@._store_limit(old.queue, old.concurrency, old.rate, old.per_s, false, old.whole);
+    END IF;
   END LOOP;
 END $$;
 

@@ -5940,7 +5940,7 @@ behind AS MATERIALIZED (
 )
 SELECT
   CASE
-    WHEN finding IN ('held by limit', 'paused') OR has_idle AND since >= now - 300 THEN 'notice'
+    WHEN finding IN ('held by limit', 'paused') OR finding = 'falls behind' AND since >= now - 300 THEN 'notice'
     WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
     ELSE 'warning'
   END,
@@ -5957,13 +5957,15 @@ SELECT
   END || ': '
     || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
-    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', ''),
+    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
+    || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
+      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for ' || (now - claimed_at) || ' s', ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
       'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
-        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, or make the handler faster')
+        || iif(has_idle, 'a worker is idle, so read its log', 'raise --concurrency, add workers, or make the handler faster')
         || iif(has_tenants, '; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
@@ -5985,10 +5987,14 @@ FROM (
     ELSE base || '/tenant='
   END) behind
 LEFT JOIN (
-  SELECT queue AS base, max(worker_id NOT IN (
-    SELECT worker_id FROM alkstore_workers WHERE busy UNION SELECT worker_id FROM work WHERE condition = 'processing')) AS has_idle
-  FROM alkstore_workers GROUP BY 1) USING (base), __alkstore_clock
+  SELECT
+    queue AS base, sum(all_busy = 0 AND job_id IS NULL) > 0 AS has_idle, min(claimed_at) AS claimed_at,
+    iif(sum(handlers NOT BETWEEN 1 AND all_busy), NULL, job_id) AS longest_job
+  FROM (SELECT *, sum(busy) OVER (PARTITION BY worker_id) AS all_busy FROM alkstore_workers)
+  LEFT JOIN (SELECT worker_id, job_id, min(since) AS claimed_at FROM work WHERE condition = 'processing' GROUP BY 1) USING (worker_id)
+  GROUP BY 1) USING (base), __alkstore_clock
 WHERE since < now - CASE
+  WHEN finding = 'falls behind' AND longest_job THEN 45
   WHEN finding = 'no worker' OR has_idle OR has_idle = 0 AND finding <> 'falls behind' THEN 60
   WHEN finding = 'paused' THEN 3600 ELSE 300 END
 UNION ALL
@@ -6704,17 +6710,21 @@ WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER B
 DROP TABLE main.__alkstore_old_timer;
 --> statement-breakpoint
 CREATE TABLE __alkstore_old_limit AS
-SELECT substr(queue, 19) AS base, rate, per_s, next_tick, reopens_at FROM main.__alkstore_queue_limit, main.alkstore_version v
-WHERE queue GLOB '__alkstore_shared_*' AND v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) < 33;
+SELECT
+  l.queue, l.concurrency, l.rate, l.per_s, s.queue IS NOT NULL AS has_shared,
+  max(coalesce((l.next_tick + l.rate - 1) / l.rate, 0), coalesce((s.next_tick + s.rate - 1) / s.rate, 0)) AS opens_at
+FROM main.alkstore_version v, main.__alkstore_queue_limit l
+LEFT JOIN main.__alkstore_queue_limit s ON s.queue = '__alkstore_shared_' || l.queue
+WHERE v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) < 33
+  AND NOT instr(l.queue, '/tenant=') AND l.queue NOT GLOB '__alkstore_shared_*';
 --> statement-breakpoint
 INSERT INTO main.__alkstore_store_limit (queue, concurrency, rate, per_s)
-SELECT '__alkstore_plain_' || queue, concurrency, rate, per_s FROM main.__alkstore_queue_limit
-WHERE queue IN (SELECT base FROM main.__alkstore_old_limit);
+SELECT iif(has_shared, '__alkstore_plain_', '') || queue, concurrency, rate, per_s FROM main.__alkstore_old_limit;
 --> statement-breakpoint
-UPDATE main.__alkstore_queue_limit AS l SET rate = s.rate, per_s = s.per_s, next_tick = s.next_tick, reopens_at = s.reopens_at
-FROM main.__alkstore_old_limit s WHERE l.queue = s.base AND coalesce(s.rate * l.per_s <= l.rate * s.per_s, l.rate IS NULL);
+INSERT INTO main.__alkstore_merge_limits SELECT queue FROM main.__alkstore_old_limit WHERE has_shared;
 --> statement-breakpoint
-INSERT INTO main.__alkstore_merge_limits SELECT base FROM main.__alkstore_old_limit;
+UPDATE main.__alkstore_queue_limit AS l SET next_tick = old.opens_at * l.rate
+FROM main.__alkstore_old_limit old WHERE l.queue = old.queue AND old.has_shared AND l.rate IS NOT NULL;
 --> statement-breakpoint
 DROP TABLE main.__alkstore_old_limit;
 --> statement-breakpoint

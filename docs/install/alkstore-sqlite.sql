@@ -7901,14 +7901,15 @@ GROUP BY queue, condition;
 
 -- The findings about live jobs, for ../doctor.sql. They are in one view, so that they share one scan of the jobs, `work`.
 --
--- - `marked_work` adds whether a limit holds the jobs. `is_sharing` is NULL unless it is the base queue's, and 1 if that is its second.
+-- - `marked_work` adds whether a limit holds the jobs. `is_sharing` is 0 if that is the base queue's limit, 1 if it is the one from
+--   alkstore_set_shared_limit, and otherwise NULL.
 -- - `command` is the command that serves each queue, judging by one of its jobs. `alkstore work` would ack a task's job without
 --   running the task. Its text is split at the colon, which migration tools would read as a placeholder.
 -- - `backlog` and `behind` count the claimable jobs of each queue, and name the finding that applies if they have waited too long.
 --   A pause applies by name, even to an outbox, and is reported under the name that must be resumed.
 -- - `flood` marks the tenant that has most of the backlog of a queue that falls behind. The other tenants still get their turns.
 -- - `has_idle` is NULL for a queue without a worker. `busy` is optional and up to ten seconds old, so an idle worker must also have
---   no claims.
+--   no claims. `longest_job` is the workers' oldest claim, if all of their handlers are busy. It comes from the row of the only min().
 --
 -- `deadly job` and `long job` report only the worst job of each queue. Check-ins are optional, so a queue that has never had one may
 -- still have a worker, and its `no worker` is only a warning. `unswept` allows for a sweep once a minute.
@@ -7972,7 +7973,7 @@ behind AS MATERIALIZED (
 )
 SELECT
   CASE
-    WHEN finding IN ('held by limit', 'paused') OR has_idle AND since >= now - 300 THEN 'notice'
+    WHEN finding IN ('held by limit', 'paused') OR finding = 'falls behind' AND since >= now - 300 THEN 'notice'
     WHEN finding = 'no worker' AND queue IN (SELECT queue FROM alkstore_activity) THEN 'critical'
     ELSE 'warning'
   END,
@@ -7989,13 +7990,15 @@ SELECT
   END || ': '
     || iif(finding = 'flooding tenant', 'one tenant has ' || jobs || ' of the ' || total || ' jobs that are',
       jobs || iif(jobs = 1, ' job is', ' jobs are'))
-    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', ''),
+    || ' ready to run' || iif(finding = 'flooding tenant' AND rate, ', within its limit of ' || rate || ' per ' || per_s || ' s', '')
+    || iif(finding IN ('falls behind', 'flooding tenant') AND longest_job,
+      '; all handlers (--concurrency) are busy, and job ' || longest_job || ' has run the longest, for ' || (now - claimed_at) || ' s', ''),
   CASE finding
     WHEN 'no worker' THEN '-- start a worker:  ' || (SELECT m.line FROM command m WHERE m.queue = behind.queue)
     WHEN 'paused' THEN 'INSERT INTO alkstore_resume(queue) VALUES (%quoted);'
     WHEN 'falls behind' THEN
       'SELECT * FROM alkstore_activity WHERE queue = %quoted ORDER BY minute DESC LIMIT 60;  -- '
-        || iif(has_idle, 'a worker is idle, so read its log', 'add workers, or make the handler faster')
+        || iif(has_idle, 'a worker is idle, so read its log', 'raise --concurrency, add workers, or make the handler faster')
         || iif(has_tenants, '; ' || tenants_hint, '')
     WHEN 'flooding tenant' THEN
       'SELECT task, count(*) FROM alkstore_live_job_details WHERE full_queue = %quoted GROUP BY task;  -- '
@@ -8017,10 +8020,14 @@ FROM (
     ELSE base || '/tenant='
   END) behind
 LEFT JOIN (
-  SELECT queue AS base, max(worker_id NOT IN (
-    SELECT worker_id FROM alkstore_workers WHERE busy UNION SELECT worker_id FROM work WHERE condition = 'processing')) AS has_idle
-  FROM alkstore_workers GROUP BY 1) USING (base), __alkstore_clock
+  SELECT
+    queue AS base, sum(all_busy = 0 AND job_id IS NULL) > 0 AS has_idle, min(claimed_at) AS claimed_at,
+    iif(sum(handlers NOT BETWEEN 1 AND all_busy), NULL, job_id) AS longest_job
+  FROM (SELECT *, sum(busy) OVER (PARTITION BY worker_id) AS all_busy FROM alkstore_workers)
+  LEFT JOIN (SELECT worker_id, job_id, min(since) AS claimed_at FROM work WHERE condition = 'processing' GROUP BY 1) USING (worker_id)
+  GROUP BY 1) USING (base), __alkstore_clock
 WHERE since < now - CASE
+  WHEN finding = 'falls behind' AND longest_job THEN 45
   WHEN finding = 'no worker' OR has_idle OR has_idle = 0 AND finding <> 'falls behind' THEN 60
   WHEN finding = 'paused' THEN 3600 ELSE 300 END
 UNION ALL
@@ -8821,20 +8828,24 @@ WHERE NOT is_dead AND (options ->> 'expires_s' <= now - run_at) IS NOT 1 ORDER B
 
 DROP TABLE main.__alkstore_old_timer;
 
--- Upgrade step from versions before 0.33.0, for shared limits. The PostgreSQL step explains it.
+-- Upgrade step from versions before 0.33.0, for the limits of base queues. The PostgreSQL step explains it.
 -- alkstore_version still shows the earlier version, so later runs of the installer change nothing.
 CREATE TABLE __alkstore_old_limit AS
-SELECT substr(queue, 19) AS base, rate, per_s, next_tick, reopens_at FROM main.__alkstore_queue_limit, main.alkstore_version v
-WHERE queue GLOB '__alkstore_shared_*' AND v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) < 33;
+SELECT
+  l.queue, l.concurrency, l.rate, l.per_s, s.queue IS NOT NULL AS has_shared,
+  max(coalesce((l.next_tick + l.rate - 1) / l.rate, 0), coalesce((s.next_tick + s.rate - 1) / s.rate, 0)) AS opens_at
+FROM main.alkstore_version v, main.__alkstore_queue_limit l
+LEFT JOIN main.__alkstore_queue_limit s ON s.queue = '__alkstore_shared_' || l.queue
+WHERE v.version GLOB '0.*' AND CAST(substr(v.version, 3) AS INTEGER) < 33
+  AND NOT instr(l.queue, '/tenant=') AND l.queue NOT GLOB '__alkstore_shared_*';
 
 INSERT INTO main.__alkstore_store_limit (queue, concurrency, rate, per_s)
-SELECT '__alkstore_plain_' || queue, concurrency, rate, per_s FROM main.__alkstore_queue_limit
-WHERE queue IN (SELECT base FROM main.__alkstore_old_limit);
+SELECT iif(has_shared, '__alkstore_plain_', '') || queue, concurrency, rate, per_s FROM main.__alkstore_old_limit;
 
-UPDATE main.__alkstore_queue_limit AS l SET rate = s.rate, per_s = s.per_s, next_tick = s.next_tick, reopens_at = s.reopens_at
-FROM main.__alkstore_old_limit s WHERE l.queue = s.base AND coalesce(s.rate * l.per_s <= l.rate * s.per_s, l.rate IS NULL);
+INSERT INTO main.__alkstore_merge_limits SELECT queue FROM main.__alkstore_old_limit WHERE has_shared;
 
-INSERT INTO main.__alkstore_merge_limits SELECT base FROM main.__alkstore_old_limit;
+UPDATE main.__alkstore_queue_limit AS l SET next_tick = old.opens_at * l.rate
+FROM main.__alkstore_old_limit old WHERE l.queue = old.queue AND old.has_shared AND l.rate IS NOT NULL;
 
 DROP TABLE main.__alkstore_old_limit;
 

@@ -89,6 +89,14 @@ def test_an_async_drain_with_a_snoozed_job_in_the_only_slot(store, target):
     assert enqueued(store, "q") == ["snooze"]
 
 
+def test_the_queues_limit_holds_no_tenant_back(store, clock):
+    queue = store.queue("q")
+    queue.set_limit(rate=1, per_s=3600)
+    queue.tenant("a").enqueue_batch([1, 2])
+    assert drain(store, {queue: lambda job: None}) == 2
+    assert queue.get_limit() == Limit(None, 1, 3600)
+
+
 def test_a_shared_limit_holds_no_job_back_and_stays_in_place(store, clock):
     queue, limits = store.queue("q"), []
     queue.set_shared_limit(rate=1, per_s=3600)

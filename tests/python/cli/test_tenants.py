@@ -93,29 +93,39 @@ def test_limits_of_a_queue_of_each_tenant_and_of_one_tenant(command, store):
         return command("limit", *arguments)[1].splitlines()
 
     store.queue("q").tenant("a").enqueue(1)
-    note = (
-        "this applies only to jobs without a tenant; by default, {} (see --per-tenant and --shared)"
-    )
-    assert command("limit", "q", "--rate", "9") == (
-        0,
-        f"queue q is limited to 9 per second\n"
-        f"{note.format('tenants have no limit of their own')}\n",
-        "",
-    )
+    assert limit("q", "--rate", "9") == ["queue q is limited to 9 per second"]
+    also = "the queue's limit also applies: 9 per second"
     assert limit("q", "--per-tenant", "--concurrency", "3") == [
-        "by default, each tenant of queue q is limited to 3 at once"
+        "by default, each tenant of queue q is limited to 3 at once",
+        also,
     ]
-    assert limit("q")[1] == note.format("each tenant is limited to 3 at once")
+    assert limit("q")[1:] == ["the limit for each tenant applies: 3 at once"]
     assert limit("q", "--tenant", "a") == [
         "tenant a of queue q has no limit of its own",
         "the limit for each tenant applies: 3 at once",
+        also,
     ]
     assert limit("q", "--tenant", "a", "--concurrency", "5") == [
-        "tenant a of queue q is limited to 5 at once (was 3 at once, inherited)"
+        "tenant a of queue q is limited to 5 at once (was 3 at once, inherited)",
+        also,
     ]
     assert limit()[2:] == ["q --per-tenant  3 at once", "q/tenant=a      5 at once"]
     assert command("pause", "q", "--tenant", "a") == (0, "paused tenant a of queue q\n", "")
     assert store.queue("q").tenant("a").claim_one("w") is None
+
+
+def test_stats_and_doctor_show_that_the_queues_limit_holds_its_tenants(command, store, clock):
+    queue = store.queue("q", visibility_timeout_s=3600)
+    queue.set_limit(concurrency=1)
+    queue.tenant("a").enqueue(1)
+    queue.tenant("b").enqueue(2)
+    queue.tenant("a").claim_one("w")
+    clock.advance(301)
+    assert "held: 1 at once; 1 of 2 tenants held" in command("stats")[1]
+    assert "held: shared 1 at once" in command("stats", "q")[1]
+    report = command("doctor")[1]
+    assert "held by its limit of 1 at once: 1 job is ready to run" in report
+    assert "alkstore limit q --concurrency 2" in report
 
 
 def test_tenant_options_are_never_ignored(command, store):
