@@ -243,6 +243,7 @@ DROP VIEW IF EXISTS main.__alkstore_check_name;
 DROP VIEW IF EXISTS main.__alkstore_check_option;
 DROP VIEW IF EXISTS main.__alkstore_check_options;
 DROP VIEW IF EXISTS main.__alkstore_check_outcome;
+DROP VIEW IF EXISTS main.__alkstore_check_owner;
 DROP VIEW IF EXISTS main.__alkstore_check_payload;
 DROP VIEW IF EXISTS main.__alkstore_check_public_name;
 DROP VIEW IF EXISTS main.__alkstore_check_request;
@@ -3470,7 +3471,7 @@ BEGIN
         WHERE o.queue = NEW.queue AND o.id < j.id
           AND o.serial_key = (SELECT k.serial_key FROM __alkstore_key k WHERE k.id = j.id AND k.serial_key GLOB 'debounce=*')
         LIMIT 1 OFFSET 1) IS NULL));
-  INSERT INTO __alkstore_check_task(owner, payload)
+  INSERT INTO __alkstore_check_owner(owner, payload)
   SELECT iif(count(*) = 0, RAISE(IGNORE), task), NEW.payload
   FROM __alkstore_unclaimed WHERE id = (SELECT max(id) FROM __alkstore_key WHERE queue = NEW.queue AND unique_key = NEW.unique_key);
 
@@ -3981,7 +3982,7 @@ BEGIN
     NEW.delay_s, NEW.run_at, NEW.priority, NEW.expires_s, NEW.max_attempts, NEW.visibility_timeout_s, NEW.backoff_base_s,
     NEW.dead_letter_retention_s);
 
-  INSERT INTO __alkstore_check_task(owner, payload)
+  INSERT INTO __alkstore_check_owner(owner, payload)
   SELECT task, NEW.payload FROM __alkstore_idempotency_key_2 INDEXED BY __alkstore_idempotency_key_2_name
   WHERE suffix = substr(NEW.queue, instr(NEW.queue || '/tenant=', '/tenant=')) AND queue = NEW.queue AND key = NEW.idempotency_key
     AND prune_at >= (SELECT now FROM __alkstore_clock);
@@ -4047,9 +4048,9 @@ SELECT id, (
 FROM __alkstore_job_2 j WHERE attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock));
 
 -- Raises an error if `payload` calls another task than `owner`. RAISE takes only a literal, so the message cannot name the owner.
-CREATE VIEW IF NOT EXISTS __alkstore_check_task(owner, payload) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_check_owner(owner, payload) AS SELECT NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_check_task_call INSTEAD OF INSERT ON __alkstore_check_task
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_owner_call INSTEAD OF INSERT ON __alkstore_check_owner
 WHEN NEW.owner <> json_extract(NEW.payload, '$.task')
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key. Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.')
@@ -7711,14 +7712,14 @@ FROM json_each(
   "__alkstore_cancellable", "__alkstore_charge_limit", "__alkstore_check_calendar", "__alkstore_check_consumer",
   "__alkstore_check_count", "__alkstore_check_histogram", "__alkstore_check_interval", "__alkstore_check_keys",
   "__alkstore_check_limit", "__alkstore_check_name", "__alkstore_check_option", "__alkstore_check_options",
-  "__alkstore_check_outcome", "__alkstore_check_payload", "__alkstore_check_public_name", "__alkstore_check_request",
-  "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task", "__alkstore_claim",
-  "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_pass", "__alkstore_claim_share",
-  "__alkstore_claim_shares", "__alkstore_claim_turns", "__alkstore_claimable", "__alkstore_clock",
-  "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delay_start", "__alkstore_delete_batch",
-  "__alkstore_delete_key", "__alkstore_delete_receipt", "__alkstore_delete_record", "__alkstore_delete_sample",
-  "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients", "__alkstore_doctor_dead_jobs",
-  "__alkstore_doctor_declined", "__alkstore_doctor_failing", "__alkstore_doctor_history",
+  "__alkstore_check_outcome", "__alkstore_check_owner", "__alkstore_check_payload", "__alkstore_check_public_name",
+  "__alkstore_check_request", "__alkstore_check_stream_name", "__alkstore_check_target", "__alkstore_check_task",
+  "__alkstore_claim", "__alkstore_claim_fitting", "__alkstore_claim_job", "__alkstore_claim_pass",
+  "__alkstore_claim_share", "__alkstore_claim_shares", "__alkstore_claim_turns", "__alkstore_claimable",
+  "__alkstore_clock", "__alkstore_count_deleted", "__alkstore_current_limits", "__alkstore_delay_start",
+  "__alkstore_delete_batch", "__alkstore_delete_key", "__alkstore_delete_receipt", "__alkstore_delete_record",
+  "__alkstore_delete_sample", "__alkstore_discard", "__alkstore_doctor_batches", "__alkstore_doctor_clients",
+  "__alkstore_doctor_dead_jobs", "__alkstore_doctor_declined", "__alkstore_doctor_failing", "__alkstore_doctor_history",
   "__alkstore_doctor_job_groups", "__alkstore_doctor_live_jobs", "__alkstore_doctor_orphans",
   "__alkstore_doctor_schedules", "__alkstore_doctor_stand_ins", "__alkstore_end_batch", "__alkstore_end_child",
   "__alkstore_end_short_pass", "__alkstore_end_status", "__alkstore_erase_after", "__alkstore_erase_batch",
@@ -7783,11 +7784,11 @@ FROM json_each(
   "__alkstore_check_in_tasks_call", "__alkstore_check_interval_call", "__alkstore_check_keys_call",
   "__alkstore_check_limit_call", "__alkstore_check_name_call", "__alkstore_check_option_call",
   "__alkstore_check_options_call", "__alkstore_check_out_call", "__alkstore_check_outcome_call",
-  "__alkstore_check_payload_call", "__alkstore_check_public_name_call", "__alkstore_check_request_call",
-  "__alkstore_check_stream_name_call", "__alkstore_check_target_call", "__alkstore_check_task_call",
-  "__alkstore_child_jobs_delete_refused", "__alkstore_child_jobs_insert_refused", "__alkstore_claim_call",
-  "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call", "__alkstore_claim_job_check",
-  "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_pass_call",
+  "__alkstore_check_owner_call", "__alkstore_check_payload_call", "__alkstore_check_public_name_call",
+  "__alkstore_check_request_call", "__alkstore_check_stream_name_call", "__alkstore_check_target_call",
+  "__alkstore_check_task_call", "__alkstore_child_jobs_delete_refused", "__alkstore_child_jobs_insert_refused",
+  "__alkstore_claim_call", "__alkstore_claim_check", "__alkstore_claim_fitting_call", "__alkstore_claim_job_call",
+  "__alkstore_claim_job_check", "__alkstore_claim_limited", "__alkstore_claim_next_check", "__alkstore_claim_pass_call",
   "__alkstore_claim_share_call", "__alkstore_claim_shares_call", "__alkstore_claim_turns_call",
   "__alkstore_claim_with_capacity_check", "__alkstore_claim_with_key_prefetch_check",
   "__alkstore_consumers_delete_refused", "__alkstore_consumers_insert_refused", "__alkstore_consumers_update_refused",

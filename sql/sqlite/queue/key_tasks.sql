@@ -14,9 +14,9 @@ SELECT id, (
 FROM __alkstore_job_2 j WHERE attempts = 0 AND (expires_at IS NULL OR expires_at >= (SELECT now FROM __alkstore_clock));
 
 -- Raises an error if `payload` calls another task than `owner`. RAISE takes only a literal, so the message cannot name the owner.
-CREATE VIEW IF NOT EXISTS __alkstore_check_task(owner, payload) AS SELECT NULL, NULL WHERE 0;
+CREATE VIEW IF NOT EXISTS __alkstore_check_owner(owner, payload) AS SELECT NULL, NULL WHERE 0;
 
-CREATE TRIGGER IF NOT EXISTS __alkstore_check_task_call INSTEAD OF INSERT ON __alkstore_check_task
+CREATE TRIGGER IF NOT EXISTS __alkstore_check_owner_call INSTEAD OF INSERT ON __alkstore_check_owner
 WHEN NEW.owner <> json_extract(NEW.payload, '$.task')
 BEGIN
   SELECT RAISE(ABORT, 'AK003 invalid_option: another task has this key. Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.')
