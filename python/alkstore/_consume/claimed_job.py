@@ -282,7 +282,7 @@ def claim_handles(
                 return readable
             seen.update(job.id for job in jobs)
 
-    return Call(sql, values, handles, tx, script)
+    return Call(sql, values, handles, tx, script, joins=False)  # an attempt must count
 
 
 def _with_payloads(

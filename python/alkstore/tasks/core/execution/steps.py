@@ -12,10 +12,11 @@ from functools import partial
 from time import monotonic
 from typing import TYPE_CHECKING, Any, ClassVar
 
+from ...._attempt import RestoreChildren, Stop
 from ...._calls.arguments import split_tenant
 from ...._calls.reserved import METADATA_KEY
 from ....handlers import check_result, is_async
-from ....job import JobHandle, RestoreChildren, Stop
+from ....job import JobHandle
 from .attempts import JobScope, log
 from .dead_jobs import HOOK_NAME
 from .middleware import Layers, Middleware, TaskContext
