@@ -18,7 +18,7 @@ from typing import Any
 from .._calls import Call, Rows, no_result_set
 from .._calls.transaction import AsyncTransaction, Transaction
 from ..errors import Unavailable, driver_error
-from .sqlite.files import refuse_mount_point
+from . import django_connections as django
 
 SQLITE, POSTGRES = "sqlite", "postgresql"  # the names that SQLAlchemy and Django use
 _ENGINE_NAMES = {SQLITE: "SQLite", POSTGRES: "PostgreSQL"}
@@ -37,8 +37,10 @@ def execute_on(tx: Any, call: Call[Any], dialect: str) -> Rows:
         tx = tx.connection
     if dialect == SQLITE and isinstance(tx, sqlite3.Connection):
         return sqlite_rows(tx, call)
-    if getattr(tx, "vendor", None) == dialect:
-        return _django_rows(tx, call)
+    if django.dialect_of(tx) == dialect:
+        if dialect == SQLITE:
+            return django.fetch(tx, call, call.sql.replace("?", "%s"), call.values)
+        return django.fetch(tx, call, *_in_format_paramstyle(call))
     if not _is_async(tx):
         connection = tx.connection() if hasattr(tx, "get_bind") else tx  # unwrap a Session
         if _is_sqlalchemy(connection, dialect):
@@ -127,20 +129,6 @@ def read_committed_rows(connection: Any, call: Call[Any]) -> Rows:
         return cursor.fetchall()
 
 
-def _django_rows(connection: Any, call: Call[Any]) -> Rows:
-    """Use a Django cursor, which connects on demand, logs queries, and always takes `%s`."""
-    if on_sqlite := connection.vendor == SQLITE:
-        refuse_mount_point(connection.settings_dict["NAME"])  # a web process may open no store
-    sql, values = (
-        (call.sql.replace("?", "%s"), call.values) if on_sqlite else _in_format_paramstyle(call)
-    )
-    with connection.cursor() as cursor:
-        cursor.execute(sql, values)
-        if call.read is no_result_set:
-            return []
-        return cursor.fetchall() if cursor.description else [(cursor.lastrowid,)]
-
-
 def _sqlalchemy_rows(result: Any, call: Call[Any]) -> Rows:
     if call.read is no_result_set:
         return []
@@ -196,7 +184,7 @@ def _dialect_of(tx: Any) -> str | None:
             return dialect
     with suppress(Exception):  # tx can be any object, or a session without a bind
         bind = tx.get_bind() if hasattr(tx, "get_bind") else tx
-        name = bind.vendor if hasattr(bind, "vendor") else bind.dialect.name
+        name = django.dialect_of(bind) or bind.dialect.name
         return name if isinstance(name, str) else None
     return None
 
@@ -223,8 +211,7 @@ def open_transaction(tx: Any) -> Any:
 
 
 def _is_in_transaction(connection: Any) -> bool:
-    if hasattr(connection, "vendor"):  # Django
-        return _is_in_transaction(connection.connection)
+    connection = django.driver_of(connection)
     if hasattr(connection, "exec_driver_sql") and not _is_async(connection):
         # SQLAlchemy does not know whether the transaction has failed, or has begun at all.
         is_open = connection.in_transaction() and not connection.invalidated
@@ -269,8 +256,8 @@ def _reports_loss(raised: Exception) -> bool:
 def is_closed(tx: Any) -> bool:
     if isinstance(tx, Transaction):
         return is_closed(tx._connection)
-    if hasattr(tx, "closed_in_transaction"):  # Django
-        return bool(tx.closed_in_transaction or is_closed(tx.connection))
+    if django.dialect_of(tx):
+        return django.was_closed_in_transaction(tx) or is_closed(django.driver_of(tx))
     if hasattr(tx, "is_closed"):  # asyncpg
         with suppress(Exception):
             return bool(tx.is_closed())

@@ -2,15 +2,28 @@
 
 from __future__ import annotations
 
+from pathlib import Path
+
 import pytest
 
-from alkstore import Snooze, Store
+from alkstore import InvalidPayload, Snooze, Store
+from alkstore.testing import enqueued
 from tests.python.documents.guides import for_engine, loaded, read, run_sql
 from tests.python.helpers.manual import blocks
 
 pytestmark = pytest.mark.slow
 
 PAGE = read("guides/locks", "python", "sql")
+SHOP = """It needs `grant_producer`:
+```python
+from alkstore.tasks import App
+
+app = App("app.db")
+
+@app.task
+def welcome(account_id: int) -> None: ...
+
+"""
 
 
 def test_the_task_snoozes_while_the_lock_is_held(store: Store, target: str) -> None:
@@ -21,6 +34,17 @@ def test_the_task_snoozes_while_the_lock_is_held(store: Store, target: str) -> N
                 page.rebuild()
         page.rebuild()
     assert store.acquire_lock("nightly", "a test", 60)
+
+
+def test_the_alert_of_a_failed_import_outlasts_the_rollback(sqlite_path: Path) -> None:
+    guide = blocks(read("guides/transactions", "python", "sql"), "python")
+    [example] = [each for each in guide if "def import_accounts" in each]
+    with loaded(f"{SHOP}{example}```\n", str(sqlite_path)) as page:
+        page.import_accounts([1])
+        with pytest.raises(InvalidPayload):
+            page.import_accounts([2, "three"])
+        assert enqueued(page.welcome) == [{"account_id": 1}]
+        assert len(enqueued(page.alert)) == 1
 
 
 def test_the_sql_calls_succeed_unless_the_lock_is_held(

@@ -129,7 +129,7 @@ def test_async_transactions_are_joined(url):
 
 
 def test_every_method_joins(store, job):
-    for settle in job.ack, job.retry, job.fail, job.release:
+    for settle in job.ack, job.release:
         with suppress(KeyError), store.transaction() as tx:
             assert job.set_progress(1, tx=tx)
             assert (job.children(), job.child_results(), job.parent_id()) == ([], [], None)

@@ -1,11 +1,13 @@
-"""A lock is refused inside atomic(), unless a test or an inline task's caller has opened it."""
+"""A lock that is taken inside atomic() lasts until the transaction ends."""
 
+from concurrent.futures import ThreadPoolExecutor
+from contextlib import suppress
 from unittest import skipIf
 
 from django.db import connections, transaction
 from django.test import TestCase, TransactionTestCase, override_settings
 
-from alkstore import AlkstoreError
+from alkstore import LockHeld
 from alkstore.django import store
 from alkstore.django.testing import run_tasks
 
@@ -23,10 +25,20 @@ def report():
         held.append(lock.held)
 
 
-@task
-def careless():
-    with transaction.atomic(), store.lock("report", ttl_s=60):
+def take():
+    with store.lock("report", ttl_s=60):
         pass
+
+
+def is_free():
+    def ask():
+        with suppress(LockHeld):
+            take()
+            return True
+        return False
+
+    with ThreadPoolExecutor() as threads:
+        return threads.submit(ask).result()
 
 
 def backend(name, **others):
@@ -40,23 +52,22 @@ class LockCases:
     def setUp(self):
         held.clear()
 
-    def refused(self):
-        return self.assertRaisesRegex(AlkstoreError, r"free again before atomic\(\) commits")
-
-    def test_a_lock_is_refused_inside_a_transaction_of_any_database(self):
+    def test_a_lock_can_be_taken_again_in_a_transaction_of_any_database(self):
         for block in (transaction.atomic(), transaction.atomic("jobs"), store.transaction()):
-            with self.refused(), block, store.lock("report", ttl_s=60):
-                pass
+            with block:
+                take()
+                with store.lock("report", ttl_s=60), self.assertRaises(LockHeld):
+                    take()
+            take()
 
     def test_a_lock_works_around_a_transaction(self):
         report.call()
         assert held == [True]
 
-    def test_an_inline_task_answers_only_for_its_own_transactions(self):
+    def test_an_inline_task_takes_a_lock_in_the_transaction_of_its_caller(self):
         with backend("InlineBackend"), transaction.atomic():
+            take()
             report.enqueue()
-            with self.refused():
-                careless.enqueue()
         assert held == [True]
 
     def test_run_tasks_ignores_the_transaction_around_it(self):
@@ -67,9 +78,32 @@ class LockCases:
 
 
 class WithCommits(LockCases, TransactionTestCase):
-    pass
+    def test_a_lock_lasts_until_the_commit_or_rollback_of_every_database(self):
+        for commits in True, False:
+            with suppress(KeyError), transaction.atomic():
+                with transaction.atomic("jobs"), transaction.atomic():
+                    take()
+                assert not is_free()
+                if not commits:
+                    raise KeyError
+            assert is_free()
+
+    @skipIf(connections["jobs"].vendor == "sqlite", "a rival waits for the write lock instead")
+    def test_a_rival_does_not_wait_for_the_transaction(self):
+        with transaction.atomic("jobs"):
+            take()
+            assert not is_free()
+
+    def test_callbacks_find_the_lock_free(self):
+        for using in "default", "jobs":
+            with transaction.atomic(using):
+                transaction.on_commit(lambda: held.append(is_free()), using)
+                take()
+        assert held == [True, True]
 
 
-@skipIf(connections["jobs"].vendor == "sqlite", "the test holds the write lock that a lock needs")
 class WithoutCommits(LockCases, TestCase):
-    pass
+    def test_a_lock_adds_no_callback(self):
+        with self.captureOnCommitCallbacks() as callbacks, transaction.atomic():
+            take()
+        assert callbacks == []
