@@ -96,48 +96,49 @@ BEGIN
           _begin, _begin_cancel, _bury, _bury_exhausted, _cancel, _cancel_serial, _cancel_unlocked, _cancel_unstarted, _channel,
           _charge_limits, _charge_shares, _check_batch, _check_calendar, _check_count, _check_dump, _check_durations,
           _check_histogram, _check_limit, _check_name, _check_offset, _check_option, _check_options, _check_payload,
-          _check_public_name, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose, _choose_runs,
-          _choose_secret, _claim, _claim_shares, _claim_turns, _count_backlog, _cut, _deal_shares, _decline, _delay_start,
-          _delete_attempts, _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs, _doctor_sequences,
-          _drop_spent, _due_second, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked, _end_turns, _ends_call,
-          _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial, _erase_settings,
-          _erase_stand_ins, _erase_window, _exact_now, _extend_lease, _extended_until, _find_erasable, _find_limit, _find_mark,
-          _find_parent_queues, _fire, _fire_if_retimed, _fire_keyed, _fire_runs, _forget_children, _free_serial_key,
-          _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits, _has_live_child,
-          _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s, _is_limit_setting,
-          _is_long_scan, _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated, _is_paused, _is_unchecked,
-          _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _keep_visible, _lane_key, _latest_receipt, _lease,
-          _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked, _look_again, _lose_result,
-          _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up, _max_passed, _max_turns,
-          _may_notify, _may_prefetch_slots, _merge_limits, _merge_task_activity, _move_to, _needs_choice, _needs_write,
-          _next_offsets, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always, _now, _open_batch, _open_queues,
-          _open_snapshot, _open_status, _opens_at, _other_task, _outbox_queue, _pages_read, _parent_queue_form, _pass_quota,
-          _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares, _pick_with_due, _pin_shard, _place_batch,
-          _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants, _prune_backlog_samples,
-          _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch, _put_aside,
-          _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled, _record_lapses,
-          _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject, _rejoin,
-          _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
+          _check_public_name, _check_reader, _check_request, _check_serial, _check_tasks, _check_ttl, _check_value, _choose,
+          _choose_runs, _choose_secret, _claim, _claim_shares, _claim_turns, _count_backlog, _cut, _deal_shares, _decline,
+          _delay_start, _delete_attempts, _delete_ended_batches, _delete_expired_keys, _delete_statuses, _doctor_jobs,
+          _doctor_sequences, _drop_spent, _due_second, _empty_batch, _end_claims, _end_keyed, _end_statuses, _end_tracked,
+          _end_turns, _ends_call, _enqueue, _enqueue_keyed, _erase_jobs, _erase_keys, _erase_parent_queues, _erase_serial,
+          _erase_settings, _erase_stand_ins, _erase_window, _exact_now, _extend_lease, _extended_until, _find_erasable,
+          _find_limit, _find_mark, _find_parent_queues, _fire, _fire_if_retimed, _fire_keyed, _fire_runs, _forget_children,
+          _free_serial_key, _give_up_on_ring, _goal_after, _grant, _grant_tables, _has_backlog, _has_due_entry, _has_limits,
+          _has_live_child, _has_pauses, _has_settings, _history_s, _hold_parents, _identity, _in_step, _interval_s,
+          _is_limit_setting, _is_long_scan, _is_mostly_dead, _is_new_session, _is_of_tenant, _is_orphan, _is_outdated,
+          _is_paused, _is_unchecked, _is_within_batch, _keep_grants_in_dumps, _keep_predecessors, _keep_visible, _lane_key,
+          _latest_receipt, _lease, _leave, _limit_key, _line_up, _lock_keyed, _lock_limits, _lock_to_end, _lock_tracked,
+          _look_again, _lose_result, _make_way, _mark_batch, _mark_key, _mark_next_nested, _mark_scope, _max_catch_up,
+          _max_passed, _max_turns, _may_notify, _may_prefetch_slots, _merge_limits, _merge_task_activity, _move_to,
+          _needs_choice, _needs_write, _next_offsets, _next_planned, _next_turns, _notice_form, _notify, _notify_if_always,
+          _now, _open_batch, _open_queues, _open_snapshot, _open_status, _opens_at, _other_task, _outbox_queue, _pages_read,
+          _parent_queue_form, _pass_quota, _past_payload, _pick_after_mark, _pick_in_rounds, _pick_jobs, _pick_shares,
+          _pick_with_due, _pin_shard, _place_batch, _plan, _prepare_publishing, _private_channel, _promote, _promote_tenants,
+          _prune_backlog_samples, _prune_inherited_limits, _prune_keys, _prune_locks, _prune_receipts, _publish, _purge_batch,
+          _put_aside, _put_tenants_aside, _record_admitted, _record_attempts, _record_batches, _record_cancelled,
+          _record_lapses, _record_skips, _refuse, _refuse_batch, _refuse_name, _refuse_other_task, _refuse_write, _reject,
+          _rejoin, _rejoin_batches, _release, _release_lock, _reported_queue, _request_lock_pruning, _resume_scan, _retry,
           _retry_unlocked, _revoke_defaults, _rights, _round_ms, _round_up, _rows_read, _runs_alone, _runs_until,
           _sample_backlog, _save_rotation, _save_schedule, _scan_due_tenants, _scan_tenants, _send_notices, _set_mark,
           _settle_one, _settled_offset, _shared_name, _short_scan, _shorten_walk, _skip_lost_numbers, _start_rotation,
           _stop_row, _store_keys, _store_limit, _successor, _sum_durations, _sum_up_activity, _summarize_durations,
-          _sweep_expired, _sweep_queue, _take_turn, _tally_children, _task_name, _task_of, _trigger, _unchanged_or_own,
-          _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key, _wake_requested,
-          _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job, _write_limit,
-          _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock, active_tenants,
-          add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim, claim_job, claim_next,
-          claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue, enqueue_batch, enqueue_once,
-          erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch, get_child_results, get_history,
-          get_idempotency_key, get_job, get_parent, get_status, grant_application, grant_operator, grant_producer,
-          grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset, lead_schedules, mute, next_due,
-          notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity, outbox_claim_with_key_prefetch,
-          outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause, pause_schedule, payload_limit,
-          publish, publish_batch, purge_history, read_stream, recover_claims, release, release, release_lock, renew_lock,
-          replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive, revoke_all, run_jobs, save_offset,
-          schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload, set_payload_limit, set_progress,
-          set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all, sweep_expired, sweep_expired,
-          trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version, wake_channel}'::pg_catalog.name[])
+          _sweep_expired, _sweep_queue, _take_over_sequences, _take_turn, _tally_children, _task_name, _task_of, _trigger,
+          _unchanged_or_own, _unswept_page, _visible_jobs, _wait_for_turn, _waiting_parents, _wake, _wake_freed, _wake_key,
+          _wake_requested, _wake_tenant, _walk_batches, _why_refused, _why_short, _with_attempts, _with_key, _write_dead_job,
+          _write_limit, _write_receipt, _write_schedule, ack, ack_batch, ack_jobs, ack_with_results, acquire_lock,
+          active_tenants, add_children, add_children, cancel, cancel_batch, check_in, check_in_tasks, check_out, claim,
+          claim_job, claim_next, claim_with_capacity, claim_with_key_prefetch, debounce, discard, end_claims, enqueue,
+          enqueue_batch, enqueue_once, erase_tenant, extend_calendar, fail, find_claims, fire_schedules, get_batch,
+          get_child_results, get_history, get_idempotency_key, get_job, get_parent, get_status, grant_application,
+          grant_operator, grant_producer, grant_scheduler, grant_viewer, grant_worker, heartbeat, is_notice, last_offset,
+          lead_schedules, mute, next_due, notify, notify_default, outbox_cancel, outbox_claim, outbox_claim_with_capacity,
+          outbox_claim_with_key_prefetch, outbox_enqueue, outbox_get_job, outbox_sweep_expired, outbox_sweep_expired, pause,
+          pause_schedule, payload_limit, publish, publish_batch, purge_history, read_stream, recover_claims, release, release,
+          release_lock, renew_lock, replace_job, reschedule, resign_schedules, resume, resume_schedule, retry, revive,
+          revoke_all, run_jobs, save_offset, schedule, set_dead_notice, set_history, set_limit, set_notify_default, set_payload,
+          set_payload_limit, set_progress, set_result, set_schedule, set_shared_limit, settle_batch, subscribe, sweep_all,
+          sweep_expired, sweep_expired, trigger_run, trigger_schedule, trim_stream, unschedule, unsubscribe, version,
+          wake_channel}'::pg_catalog.name[])
         -- End of generated lines
       ),
       -- The tables with user data, and the version that added each.
@@ -405,6 +406,7 @@ BEGIN
     (5, '_receipt', 'SHARE'),
     (6, '_queue_limit', CASE WHEN earlier < '{0,12,0}' THEN 'ACCESS EXCLUSIVE' END),
     (7, '_job', 'ACCESS EXCLUSIVE'),
+    (7, '_origin', CASE WHEN earlier < '{0,33,0}' THEN 'ACCESS EXCLUSIVE' END),
     (8, '_job_id_seq', CASE WHEN earlier < '{0,2,0}' THEN 'ACCESS EXCLUSIVE' END),
     (9, '_dead_job', CASE WHEN earlier < '{0,13,0}' THEN 'ACCESS EXCLUSIVE' ELSE 'SHARE' END),
     (10, '_keyed_job', 'SHARE'),
@@ -1138,9 +1140,26 @@ $$;
 --   records a check: "on" for _origin, and the sequence's value for the others.
 -- Locks: only if a sequence must change, an exclusive advisory lock, which it waits for and releases right after setval.
 
--- The _identity of the database that has drawn the latest numbers. It is a sequence, so that it changes together with the others
--- whether or not the transaction commits. It has no value until the first number is drawn, so copies of a template start at 1.
+-- The _identity of the database that has drawn the latest numbers, or 0 before the first one. It is a sequence, so that it changes
+-- together with the others whether or not the transaction commits. It is unlogged, so that it has no value after any recovery: only
+-- that tells a server that was started from a physical backup from the original. PostgreSQL 14 has no unlogged sequences.
 CREATE SEQUENCE IF NOT EXISTS @alkstore@._origin MINVALUE -9223372036854775808;
+DO $$
+DECLARE
+  origin bigint;
+BEGIN
+  IF (SELECT c.relpersistence FROM pg_catalog.pg_class c WHERE c.oid = '@alkstore@._origin'::regclass) = 'u' THEN
+    RETURN;
+  END IF;
+  origin := coalesce(pg_sequence_last_value('@alkstore@._origin'::regclass), 0);
+  IF current_setting('server_version_num')::int >= 150000 THEN
+    ALTER SEQUENCE @alkstore@._origin RESTART;  -- a recovery returns to the state that the next statement finds
+    EXECUTE format('ALTER SEQUENCE %s SET UNLOGGED', '@alkstore@._origin'::regclass);
+  END IF;
+  -- A new extension may be about to get the rows of a standby's dump, which has no unlogged data.
+  PERFORM setval('@alkstore@._origin'::regclass, origin)
+  WHERE current_setting('alkstore.upgrade_from') <> '' OR current_setting('alkstore.as_extension', true) IS DISTINCT FROM 'on';
+END $$;
 
 -- A hash that differs in a copy. A promotion or point-in-time recovery starts a new timeline, which is part of a WAL file's name.
 -- A restored dump is on another server, in another database, or has new OIDs.
@@ -1149,7 +1168,7 @@ LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   server text;
-  database oid := (SELECT d.oid FROM pg_catalog.pg_database d WHERE d.datname = current_database());
+  database text := split_part(pg_relation_filepath('@alkstore@._origin'::regclass), '/', -2);  -- its OID, without a query
 BEGIN
   BEGIN
     server := concat_ws(' ', (pg_control_system()).system_identifier, pg_walfile_name('0/1'));
@@ -1164,26 +1183,35 @@ CREATE OR REPLACE FUNCTION @alkstore@._is_new_session() RETURNS boolean
 LANGUAGE sql STABLE
 AS $$ SELECT current_setting('alkstore._checked_' || '@alkstore@._origin'::regclass::oid::text, true) IS DISTINCT FROM 'on' $$;
 
--- Advances the sequences of job IDs and offsets if another copy of the database has drawn their latest numbers.
-CREATE OR REPLACE FUNCTION @alkstore@._skip_lost_numbers() RETURNS void
+-- Makes `here` the origin, after advancing the sequences of job IDs and offsets if another copy has drawn their latest numbers.
+CREATE OR REPLACE FUNCTION @alkstore@._take_over_sequences(here bigint) RETURNS void
 LANGUAGE plpgsql VOLATILE
 AS $$
 DECLARE
   min_gap CONSTANT bigint := 100000000::bigint;
-  here bigint := @alkstore@._identity();
   -- The gap grows by 100 each second until it has doubled, so that two restores of one backup continue at different numbers.
   gap bigint := min_gap + (extract(epoch FROM statement_timestamp()) * 100)::bigint % min_gap;
+  sequences regclass[] := ARRAY['@alkstore@._job_id_seq'::regclass, '@alkstore@._place_event_offset_seq'::regclass];
+BEGIN
+  PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._advance_sequence', 0));
+  -- Nothing is lost if no number was drawn, as in a template. Another session may also have been first.
+  PERFORM setval(s, coalesce(pg_sequence_last_value(s), 0) + gap) FROM unnest(sequences) s
+  WHERE (pg_sequence_last_value('@alkstore@._origin'::regclass) IN (0, here)) IS NOT TRUE
+    AND (SELECT count(pg_sequence_last_value(d)) FROM unnest(sequences) d) > 0;
+  PERFORM setval('@alkstore@._origin'::regclass, here);
+  RAISE EXCEPTION 'release the lock';
+EXCEPTION WHEN raise_exception THEN  -- rolling back the block releases the lock, and does not undo setval
+END $$;
+
+-- Every new session compiles and runs this function, so it has only the check. Django opens a session for each request.
+CREATE OR REPLACE FUNCTION @alkstore@._skip_lost_numbers() RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+DECLARE
+  here bigint := @alkstore@._identity();
 BEGIN
   IF pg_sequence_last_value('@alkstore@._origin'::regclass) IS DISTINCT FROM here THEN
-    BEGIN
-      PERFORM pg_advisory_xact_lock(hashtextextended('alkstore._advance_sequence', 0));
-      PERFORM setval(s, coalesce(pg_sequence_last_value(s), 0) + gap)
-      FROM unnest(ARRAY['@alkstore@._job_id_seq'::regclass, '@alkstore@._place_event_offset_seq'::regclass]) s
-      WHERE pg_sequence_last_value('@alkstore@._origin'::regclass) <> here;  -- unless it has no value, or another session was first
-      PERFORM setval('@alkstore@._origin'::regclass, here);
-      RAISE EXCEPTION 'release the lock';
-    EXCEPTION WHEN raise_exception THEN  -- rolling back the block releases the lock, and does not undo setval
-    END;
+    PERFORM @alkstore@._take_over_sequences(here);
   END IF;
   PERFORM set_config('alkstore._checked_' || '@alkstore@._origin'::regclass::oid::text, 'on', false);
 END $$;
@@ -4014,8 +4042,9 @@ CREATE OR REPLACE FUNCTION @alkstore@._check_options(
 LANGUAGE plpgsql VOLATILE
 AS $$
 BEGIN
-  -- Values from 1 to 2147483647 are valid for every option, so the individual checks run only if a value is outside that range.
-  IF least(delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) < 1
+  -- The individual checks need a query, so they run only to name the invalid option.
+  IF least(expires_s, max_attempts, visibility_timeout_s) < 1 OR least(delay_s, backoff_base_s, dead_letter_retention_s) < 0
+    OR priority < -2147483648
     OR greatest(
       delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) > 2147483647
   THEN
@@ -4031,13 +4060,20 @@ BEGIN
     ) o (name, value, minimum)
     WHERE o.value IS NOT NULL;
   END IF;
-  IF run_at < timestamptz '0001-01-01 00:00:00+00' OR run_at >= timestamptz '10000-01-01 00:00:00+00' THEN
+  -- A session parses an expression when it first reaches it. These branches save its first enqueue with options 5%.
+  IF delay_s IS NULL AND run_at IS NULL THEN
+    run_at := moment;
+    due_at := '-infinity';
+  ELSIF run_at < timestamptz '0001-01-01 00:00:00+00' OR run_at >= timestamptz '10000-01-01 00:00:00+00' THEN
     RAISE EXCEPTION 'invalid_option: run_at must be in the years 1 to 9999'
       USING ERRCODE = 'AK003', HINT = format('The value is %s.', run_at);
+  ELSE
+    run_at := @alkstore@._due_second(moment, delay_s, run_at);
+    due_at := CASE WHEN run_at > moment THEN run_at ELSE '-infinity' END;
   END IF;
-  run_at := CASE WHEN delay_s IS NULL AND run_at IS NULL THEN moment ELSE @alkstore@._due_second(moment, delay_s, run_at) END;
-  due_at := CASE WHEN run_at > moment THEN run_at ELSE '-infinity' END;
-  expires_at := moment + make_interval(secs => expires_s);
+  IF expires_s IS NOT NULL THEN
+    expires_at := moment + make_interval(secs => expires_s);
+  END IF;
 END $$;
 
 -- Inserts a job without keys and returns its ID. Outboxes and schedules use it too. The caller validates the queue and payload.
@@ -4051,14 +4087,17 @@ DECLARE
   moment timestamptz := @alkstore@._now();
   due_at timestamptz := timestamptz '-infinity';
   expires_at timestamptz;
+  times record;
   job_id bigint;
 BEGIN
   IF run_at IS NOT NULL OR coalesce(
     delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) IS NOT NULL
   THEN
-    SELECT * INTO run_at, due_at, expires_at
-    FROM @alkstore@._check_options(
+    times := @alkstore@._check_options(
       moment, delay_s, run_at, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
+    run_at := times.run_at;
+    due_at := times.due_at;
+    expires_at := times.expires_at;
   END IF;
   IF @alkstore@._is_new_session() THEN
     PERFORM @alkstore@._skip_lost_numbers();
@@ -4101,13 +4140,14 @@ BEGIN
       CASE WHEN serial_key IS NOT NULL THEN @alkstore@._check_serial(serial_key COLLATE "C", delay_s, run_at, expires_s) END);
     RETURN coalesce(job_id, @alkstore@._refuse_other_task(@alkstore@._other_task(queue, unique_key COLLATE "C", checked)));
   ELSIF run_at IS NOT NULL OR coalesce(
-    delay_s, priority, expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) IS NOT NULL
+    delay_s, nullif(priority, 0::bigint), expires_s, max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s) IS NOT NULL
   THEN
     RETURN @alkstore@._enqueue(
       queue, @alkstore@._check_payload(payload), delay_s, run_at, priority, expires_s,
       max_attempts, visibility_timeout_s, backoff_base_s, dead_letter_retention_s);
   END IF;
-  -- Most jobs have no options. They are inserted here, because calling _enqueue would make the enqueue 3% slower.
+  -- Most jobs have no options, or only the priority 0 that Django passes.
+  -- They are inserted here, because calling _enqueue would make the enqueue 3% slower.
   checked := @alkstore@._check_payload(payload);
   moment := @alkstore@._now();
   IF @alkstore@._is_new_session() THEN
@@ -9591,6 +9631,23 @@ BEGIN
     WHERE p.stream = _next_offsets.stream AND p.event_offset > after AND p.event_offset <= settled ORDER BY p.event_offset LIMIT n);
 END $$;
 
+-- Refuses an offset that no event has had, as after a restore from before a failover. Its reader would miss the next events. A copy
+-- that has not skipped its lost offsets yet (core/sequences.sql) may still pass that offset, and has no new event to miss.
+CREATE OR REPLACE FUNCTION @alkstore@._check_reader(stream text, after bigint) RETURNS void
+LANGUAGE plpgsql VOLATILE
+AS $$
+BEGIN
+  IF pg_sequence_last_value('@alkstore@._origin'::regclass) = @alkstore@._identity()
+    -- Read the sequence again, because the skip may have just happened. It can also be behind the events.
+    AND after > coalesce(pg_sequence_last_value('@alkstore@._place_event_offset_seq'::regclass), 0)
+    AND after > (SELECT max(p.event_offset) FROM @alkstore@._place p WHERE p.stream = _check_reader.stream)
+  THEN
+    RAISE EXCEPTION 'invalid_option: after is %, but no event has had that offset', after
+      USING ERRCODE = 'AK003',
+            HINT = 'If the database was restored, read again from 0 or from an offset before the backup.';
+  END IF;
+END $$;
+
 -- The function is STABLE, so it reads the events in the snapshot of the caller's statement, which then also sees the rows that were
 -- committed with them. It stops before the first settled event that this snapshot lacks.
 CREATE OR REPLACE FUNCTION @alkstore@.read_stream(stream text, consumer text DEFAULT NULL, n bigint DEFAULT 100, after bigint DEFAULT NULL)
@@ -9613,6 +9670,9 @@ BEGIN
     WHERE c.stream = read_stream.stream AND c.name = read_stream.consumer COLLATE "C";
   END IF;
   offsets := @alkstore@._next_offsets(stream, after, greatest(coalesce(n, 100), 0));
+  IF consumer IS NULL AND after > coalesce(pg_sequence_last_value('@alkstore@._place_event_offset_seq'::regclass), 0) THEN
+    PERFORM @alkstore@._check_reader(stream, after);
+  END IF;
   RETURN QUERY
   SELECT p.stream, p.event_offset, e.payload, e.published_at, coalesce(offsets[p.number - 1], read_stream.after)
   FROM (
@@ -9631,7 +9691,7 @@ COMMENT ON FUNCTION @alkstore@.read_stream(text, text, bigint, bigint) IS
 
 - `consumer`: read after this consumer''s saved offset. An unknown consumer gets no rows.
 - `n`: the maximum number of events. Default: 100.
-- `after`: read after this offset. Use 0 to read from the beginning.
+- `after`: read after this offset. Use 0 to read from the beginning. An offset that no event has had yet is an error.
 
 Errors: AK003 invalid_option, 0A000 in a REPEATABLE READ or SERIALIZABLE transaction, and on a standby.
 
@@ -14847,7 +14907,7 @@ BEGIN
   IF owner IS NULL THEN
     RETURN NULL;
   END IF;
-  RAISE EXCEPTION 'invalid_option: another task has this key: %', quote_literal(left(owner, 255))
+  RAISE EXCEPTION 'invalid_option: another task has this key: %', format('%L', left(owner, 255))
     USING ERRCODE = 'AK003', HINT = 'Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.';
 END $$;
 

@@ -47,6 +47,6 @@ BEGIN
   IF owner IS NULL THEN
     RETURN NULL;
   END IF;
-  RAISE EXCEPTION 'invalid_option: another task has this key: %', quote_literal(left(owner, 255))
+  RAISE EXCEPTION 'invalid_option: another task has this key: %', format('%L', left(owner, 255))
     USING ERRCODE = 'AK003', HINT = 'Give each task its own keys. If the task was renamed, keep its old name until its keys are gone.';
 END $$;

@@ -8,7 +8,7 @@ import psycopg
 import pytest
 
 import alkstore
-from tests.harness.server import Server
+from tests.harness.server import Server, unprivileged_user
 from tests.python.helpers.postgres_upgrade import install_release
 
 pytestmark = pytest.mark.slow
@@ -78,6 +78,47 @@ def test_an_upgrade_skips_nothing_and_protects_the_next_backup(empty_pg_url):
     assert run(empty_pg_url, ENQUEUE) == 2
     restore(backup, empty_pg_url)
     assert run(empty_pg_url, ENQUEUE) in SKIPPED
+
+
+def test_a_reader_that_is_ahead_of_a_restored_backup_gets_an_error(pg_url):
+    with alkstore.open(pg_url) as store:
+        stream = store.stream("s")
+        stream.publish("before the backup")
+        backup = dump(pg_url, "--clean")
+        for _ in range(2):  # each restore skips, as a failover does
+            restore(dump(pg_url, "--clean"), pg_url)
+            stream.publish("lost")
+        position = stream.last_offset()
+        restore(backup, pg_url)
+        assert stream.read_after(position) == []
+        stream.publish("new")
+        with pytest.raises(alkstore.InvalidOption, match=f"after is {position}, but no event"):
+            stream.read_after(position)
+        assert [event.payload for event in stream.read_after(0)] == ["before the backup", "new"]
+
+
+@pytest.mark.parametrize("release", [None, "0.32.0"])
+def test_a_server_from_a_base_backup_skips(release):
+    with Server(settings={"synchronous_commit": "on"}) as server:
+        if server.major < 15:
+            pytest.skip("PostgreSQL 14 has no unlogged sequences")
+        if release:
+            install_release(release, server.url, fill=False)
+        else:
+            alkstore.install(server.url)
+        assert run(server.url, ENQUEUE) == 1
+        alkstore.install(server.url)
+        assert run(server.url, ENQUEUE) == 2
+        copy = server.folder / "copy"
+        backup = [server.bin_dir / "pg_basebackup", "-d", server.url, "-D", copy, "-Nc", "fast"]
+        subprocess.run(backup, check=True, cwd=server.folder, **unprivileged_user())
+        server.stop()
+        server.data = copy
+        server.start()
+        alkstore.install(server.url)  # must not take the copy for the original
+        job_id = run(server.url, ENQUEUE)
+        assert job_id in SKIPPED
+        assert run(server.url, ENQUEUE) == job_id + 1
 
 
 def test_a_restart_skips_only_if_the_server_refuses_a_function():

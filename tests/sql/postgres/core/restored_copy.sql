@@ -1,6 +1,6 @@
 -- A copy of the database skips the numbers that it may have lost. Real copies: tests/python/sql/postgres/test_restored_ids.py
 BEGIN;
-SELECT plan(14);
+SELECT plan(17);
 \ir ../clock.sql
 \ir ../_effects.sql
 
@@ -53,6 +53,21 @@ SELECT pg_temp.fresh();
 SELECT setval('alkstore._origin', 1, false), pg_temp.reconnect();
 SELECT is(alkstore.enqueue('q', '1'), 1::bigint, '[restored-ids] a copy of a database that never had a job starts at 1');
 SELECT is(pg_sequence_last_value('alkstore._origin'), alkstore._identity(), '[restored-ids] the first job marks the database');
+
+SELECT setval('alkstore._origin', 1, false), pg_temp.reconnect();
+SELECT ok(alkstore.enqueue('q', '1') > 100000000, '[restored-ids] a database that has lost its mark in a recovery skips');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.publish('s', '1');
+SELECT is(
+  ARRAY(SELECT pg_temp.effect(format('count(*) FROM alkstore.read_stream(%s)', arguments)) FROM unnest(ARRAY[
+    $$'s', after => 2$$, $$'s', after => 3$$, $$'empty', after => 3$$]) arguments),
+  ARRAY['0, untouched', 'AK003, untouched', '0, untouched'], '[restored-ids] a read refuses an offset that no event has had');
+SELECT setval('alkstore._origin', 1);
+SELECT is(
+  (SELECT count(*) FROM alkstore.read_stream('s', after => 3)), 0::bigint,
+  '[restored-ids] a copy that has not skipped yet accepts a lost offset');
+SELECT setval('alkstore._origin', alkstore._identity());
 
 SELECT * FROM finish();
 ROLLBACK;

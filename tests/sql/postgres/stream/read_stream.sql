@@ -39,7 +39,7 @@ SELECT alkstore.publish('s', '1');
 SELECT alkstore.subscribe('t', 'c');
 SELECT is(
   pg_temp.answers('alkstore.read_stream(%s)',
-    $$'s', 'c'$$, $$'t', 'c'$$, $$'s', after => 9$$, $$'', 'c'$$, $$'s', ''$$, $$'__alkstore_s', after => 0$$, $$NULL, after => 0$$),
+    $$'s', 'c'$$, $$'t', 'c'$$, $$'s', after => alkstore.last_offset('s')$$, $$'', 'c'$$, $$'s', ''$$, $$'__alkstore_s', after => 0$$, $$NULL, after => 0$$),
   array_fill(NULL::text, ARRAY[7]), '[read-stream] no rows are returned for an unknown consumer, or if there are no new events');
 
 SELECT pg_temp.fresh();
