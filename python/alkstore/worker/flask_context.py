@@ -19,6 +19,6 @@ async def await_in_new_context(handler: Callable[[Any], Any], job: object) -> An
 
 
 def _new_context() -> AbstractContextManager[object]:
-    # Another thread may still be importing Flask. The proxy is false outside a context.
-    application = getattr(sys.modules["flask"], "current_app", None)
-    return application.app_context() if application else nullcontext()
+    flask = sys.modules["flask"]
+    is_active = getattr(flask, "has_app_context", bool)()  # another thread may be importing it
+    return flask.current_app.app_context() if is_active else nullcontext()

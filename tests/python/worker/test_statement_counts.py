@@ -2,10 +2,12 @@
 
 import logging
 import re
+import time
 from contextlib import closing
 from functools import partial
-from itertools import count
+from itertools import count, pairwise
 from math import inf
+from statistics import median
 from urllib.parse import urlsplit
 
 import pytest
@@ -13,6 +15,7 @@ import pytest
 import alkstore
 from alkstore.tasks import App
 from alkstore.worker import completer
+from alkstore.worker.dispatcher import Dispatcher
 from alkstore.worker.in_flight import InFlight
 from tests.harness.proxy import Proxy
 from tests.python.helpers.waiting import until
@@ -101,3 +104,17 @@ def test_an_enqueue_is_one_statement_however_many_tasks_it_has(app, messages):
     job.enqueue_batch(job.prepare(n) for n in range(JOBS))
     await_enqueues(2)
     assert statements_and_commits(messages) == (2, 2)
+
+
+def test_a_job_that_cannot_be_prefetched_takes_one_pass_of_the_dispatcher(pg_url, monkeypatch):
+    passes, marks, run_round = count(), [], Dispatcher._run_round
+    monkeypatch.setattr(Dispatcher, "_run_round", lambda *args: (next(passes), run_round(*args)))
+
+    def handler(job):
+        marks.append(next(passes))
+        time.sleep(0.005)  # the dispatcher has time for a second pass
+
+    with alkstore.open(pg_url) as store:
+        store.queue("q", max_attempts=1).enqueue_batch(range(60))
+        alkstore.Worker(store, {"q": handler}, burst=True).run()
+    assert median(later - earlier - 1 for earlier, later in pairwise(marks)) == 1

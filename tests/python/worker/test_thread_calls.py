@@ -9,6 +9,7 @@ from asgiref.sync import sync_to_async
 
 from alkstore import AsyncStore
 from alkstore.worker import dispatcher, time_limits
+from alkstore.worker.outcomes import is_final_error
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import LONG_S, is_gone, record, running, until_heartbeat, warnings
 
@@ -91,3 +92,20 @@ def test_a_call_that_has_not_started_is_not_awaited(local, gate):
         gate.open()
         busy.shutdown()
     assert gate.begun == []
+
+
+def test_a_handler_may_not_send_its_outcome_ahead_of_its_thread(local, gate):
+    """Django's backend asks before it sends a task's failure itself."""
+    answers = []
+
+    async def handler(job):
+        call = asyncio.get_running_loop().run_in_executor(None, gate, job)
+        answers.append(is_final_error.get()(job, TimeoutError()))
+        gate.open()
+        await call
+        answers.append(is_final_error.get()(job, TimeoutError()))
+
+    job_id = local.queue("q").enqueue(1)
+    with running(local, {"q": handler}):
+        until(lambda: is_gone(local.queue("q"), job_id))
+    assert answers == [False, True]

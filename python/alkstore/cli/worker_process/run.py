@@ -166,7 +166,7 @@ def _exit_wait_s(worker: AppWorker, drain_s: float) -> float:
         return _SHORTEST_EXIT_WAIT_S
     if not worker.has_drained:  # run() has raised, and has left its running handlers behind
         return 0
-    if worker.commands and worker.commands.has_unfinished_jobs():
+    if worker.commands and worker.commands.has_unfinished_jobs:
         return 0
     now = time.monotonic()
     remaining_s = (worker.stop._stopped_at or now) + drain_s - now

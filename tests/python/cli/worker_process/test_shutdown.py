@@ -152,12 +152,15 @@ def test_a_forced_exit_spares_inherited_processes_and_those_of_finished_jobs(pro
         "    print(subprocess.Popen(['sleep', '600']).pid)\n"
         "    time.sleep(0.02)  # start times have a resolution of 10 ms\n"
     )
-    project.enqueue("leave")
-    project.enqueue("run", "echo $$; exec sleep 600")
+    project.enqueue("leave", serial_key="k")
+    project.enqueue("run", "echo $$; exec sleep 600", serial_key="k")
     script = ["sh", "-c", 'sleep 600 & echo $!; exec "$@"', "sh"]
-    worker = project.start("--drain-s", "100ms", prefix=script)
+    worker = project.start("--drain-s", "100ms", "--concurrency", "2", prefix=script)
     until(lambda: len(worker.output.split()) == 3)
     *spared, command = map(int, worker.output.split())
+    project.enqueue("leave")  # in the other thread, and younger than the unfinished job
+    spared += map(int, until(lambda: worker.output.split()[3:]))
+    until(lambda: project.store.queue("default").get_job(3) is None)
     worker.process.terminate()
     assert worker.status() == 0
     until(lambda: not is_alive(command))
