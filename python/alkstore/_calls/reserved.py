@@ -12,6 +12,7 @@ NOTICE_TENANT = "__alkstore_notices"  # the database exempts it from limits per 
 OUTBOX_PREFIX = "__alkstore_outbox_"
 STREAM_PREFIX = "__alkstore_stream_"  # in wake-up notifications
 SHARED_LIMIT_PREFIX = "__alkstore_shared_"
+PLAIN_LIMIT_PREFIX = "__alkstore_plain_"
 ANY_QUEUE = "__alkstore_any"
 # Receives the notices of dead jobs if a Django project has receivers of task_finished, but no
 # on_dead hook.
