@@ -46,7 +46,7 @@ def open_app(**options):
 def enqueue_task(declared, **options):
     if options.keys() & {"debounce_s", "max_delay_s"}:
         options = {"unique_key": "key", "debounce_s": 1} | options
-    if "idempotency_ttl_s" in options:
+    if "idempotency_ttl_s" in declared | options:
         options["idempotency_key"] = "key"
     app = App(":memory:")
     with app.store:

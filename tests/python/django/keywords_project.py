@@ -32,8 +32,8 @@ def flaky():
     return current_job().counted_attempt
 
 
-@task(at_most_once=True)
-def once():
+@task(at_most_once=True, serial_key="once {n}")
+def once(n=1):
     raise ConnectionError
 
 
@@ -49,6 +49,7 @@ assert queue_settings().results == {"flaky": "default"}
 
 call_command("migrate", verbosity=0)
 retried, failed = flaky.enqueue(), once.enqueue()
+assert once.get_job(failed.id).serial_key == "once 1"
 call_command("alkstore_worker", "--burst")
 assert flaky.get_status(retried.id).result == 2
 assert (once.get_job(failed.id).state, once.get_job(failed.id).max_attempts) == ("dead", 1)

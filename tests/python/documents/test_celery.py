@@ -89,9 +89,8 @@ def test_the_names_and_keyword_arguments_in_the_table_exist(code: str) -> None:
     function = getattr(NAMES[owner], attribute) if attribute else NAMES[owner]
     if "=" not in code:
         return
-    known = (
-        OPTIONS[name].__annotations__ if name in OPTIONS else inspect.signature(function).parameters
-    )
+    known = [*inspect.signature(function).parameters]
+    known += OPTIONS[name].__annotations__ if name in OPTIONS else ()
     assert set(re.findall(r"(\w+)=", code)) <= set(known)
 
 

@@ -45,10 +45,7 @@ def test_combinations_without_a_meaning_are_refused(engine_app, charge):
         lambda: once.using(unique_key="u").enqueue(1),
         lambda: once.using(unique_key="u", debounce_s=1).enqueue(1),
         lambda: charge.using(idempotency_ttl_s=5).enqueue(1),
-        lambda: charge.enqueue_batch([once.prepare(1)]),
         lambda: once.enqueue_batch([charge.prepare(1)]),
-        lambda: once.after([charge.prepare(1)]).enqueue(1),
-        lambda: charge.after([once.prepare(1)]).enqueue(1),
         lambda: once.schedule("key", "@every 1h", 1),
         lambda: engine_app.store.outbox("o").enqueue(1, idempotency_key="k"),
     ):

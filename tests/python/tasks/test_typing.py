@@ -52,6 +52,12 @@ def label(number: int) -> str:
     return str(number)
 
 
+@app.task(unique_key="index {number}", serial_key="{number}")
+def index(number: int) -> None: ...
+
+
+assert_type(index.enqueue(1), int | None)
+assert_type(index.enqueue_batch([index.prepare(1)]), list[int | None])
 annotated: Task[[int], str] = label
 with_key: Task[[int], str, int | None] = label.using(unique_key="k")
 annotated_async: Task[[int], Coroutine[Any, Any, int]] = count

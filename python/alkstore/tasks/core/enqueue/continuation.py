@@ -3,11 +3,13 @@
 from __future__ import annotations
 
 from collections import defaultdict
+from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Any
 
-from ...._calls import Call, Calls, Script
+from ...._calls import Calls, Script
 from ...._calls.atomic import Savepoint
+from ...._calls.rows import new_ids
 from ....errors import InvalidOption
 from ....job import JobHandle
 from ..declarations import check_inherit_tenant
@@ -28,7 +30,7 @@ class Continuation:
         check_inherit_tenant(self.inherit_tenant)
 
     def script(
-        self, calls: Calls, enqueue: Call[list[int]], queues: list[str]
+        self, calls: Calls, enqueue: Callable[[int | None], Script[list[int]]], queues: list[str]
     ) -> Script[list[int]]:
         """Ack and enqueue. `queues` are those of the first jobs, which become the children."""
         parent = yield calls.get_parent(self.job.queue, self.job.id)
@@ -51,11 +53,11 @@ class Continuation:
         if not is_valid or not queues:
             return []
         if parent is None:
-            return (yield from enqueue.as_script())
+            return (yield from enqueue(None))
         parent_queue, parent_id, state = parent
         if state == "cancelling":
             return []
-        join = _join(calls, enqueue, queues, parent_queue, parent_id)
+        join = _join(calls, enqueue(parent_id), queues, parent_queue, parent_id)
         job_ids = yield from join if calls.SINGLE_WRITER else _unless_cancelled(join)
         if acks_last:
             yield ack
@@ -63,12 +65,12 @@ class Continuation:
 
 
 def _join(
-    calls: Calls, enqueue: Call[list[int]], queues: list[str], parent_queue: str, parent_id: int
+    calls: Calls, enqueue: Script[list[int]], queues: list[str], parent_queue: str, parent_id: int
 ) -> Script[list[int]]:
-    job_ids = yield from enqueue.as_script()
+    job_ids = yield from enqueue
     by_queue: dict[str, list[int | None]] = defaultdict(list)
     for queue, job_id in zip(queues, job_ids, strict=False):
-        by_queue[queue].append(job_id)
+        by_queue[queue] += new_ids(job_id)
     for queue, child_ids in by_queue.items():
         # This is false if the parent has started or been deleted. The new jobs still run.
         yield calls.add_children(parent_queue, parent_id, queue, child_ids)

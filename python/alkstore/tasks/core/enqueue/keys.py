@@ -1,0 +1,106 @@
+"""The keys that a task declares as format strings, such as `serial_key="order {order_id}"`."""
+
+from __future__ import annotations
+
+import re
+from collections.abc import Mapping, Sequence
+from datetime import date, time
+from enum import Enum
+from hashlib import sha256
+from inspect import Signature
+from numbers import Number
+from pathlib import PurePath
+from string import Formatter
+from typing import Any, TypeAlias
+from uuid import UUID
+
+from ...._calls.arguments import name_text
+from ....errors import InvalidOption, InvalidPayload
+
+KEY_OPTIONS = ("unique_key", "serial_key", "idempotency_key")
+
+Keys: TypeAlias = tuple[tuple[str, str], ...]  # the options and keys of one call
+
+# The text of another value may be the same for different values, or differ between processes.
+_KeyPart = str | Number | UUID | date | time | PurePath | None
+_MAX_KEY_BYTES = 255
+
+
+def check_templates(task: str, options: Mapping[str, Any], signature: Signature) -> dict[str, str]:
+    """Validate the keys among the options of a declaration, and return them."""
+    templates = {
+        option: name_text(option, options[option])
+        for option in KEY_OPTIONS
+        if options.get(option) is not None
+    }
+    for option, template in templates.items():
+        try:
+            for _, field, _, _ in Formatter().parse(template):
+                if field is not None and re.split(r"[.[]", field)[0] not in signature.parameters:
+                    raise ValueError(f"{{{field}}} must start with the name of a parameter")
+        except ValueError as error:
+            raise InvalidOption(
+                f"invalid_option: task {task!r} cannot use {option}={template!r}: {error}"
+            ) from None
+    for option, other, is_set in (
+        ("serial_key", "overlap=False", options.get("overlap") is False),
+        ("serial_key", "expires_s", options.get("expires_s") is not None),
+        ("idempotency_key", "unique_key", "unique_key" in templates),
+        ("idempotency_key", "schedule", options.get("schedule") is not None),
+    ):
+        if option in templates and is_set:
+            raise InvalidOption(
+                f"invalid_option: task {task!r} cannot have both {option} and {other}: remove one"
+            )
+    return templates
+
+
+def format_keys(
+    task: str,
+    templates: Mapping[str, str],
+    signature: Signature,
+    args: Sequence[Any],
+    kwargs: Mapping[str, Any],
+) -> Keys:
+    """Return the keys of a call. Raises InvalidPayload."""
+    keys = []
+    for option, template in templates.items():
+        formatter = _KeyFormatter()
+        try:
+            call = signature.bind(*args, **kwargs)
+            call.apply_defaults()
+            key = formatter.vformat(template, (), call.arguments)
+        except (AttributeError, LookupError, TypeError, ValueError) as error:
+            raise InvalidPayload(
+                f"invalid_payload: task {task!r} cannot compute {option}={template!r} from its "
+                f"arguments: {type(error).__name__}: {error}"
+            ) from None
+        # Calls that omit an optional ID are not duplicates. Running them in order loses nothing.
+        if option == "serial_key" or not formatter.has_blank:
+            keys.append((option, _shortened(key)))
+    return tuple(keys)
+
+
+class _KeyFormatter(Formatter):
+    has_blank = False
+
+    def get_field(self, field_name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
+        value, parameter = super().get_field(field_name, args, kwargs)
+        if isinstance(value, Enum):  # a caller may also pass the member's value
+            value = value.value
+        if not isinstance(value, _KeyPart):
+            raise TypeError(
+                f"{{{field_name}}} is a {type(value).__name__}, so name one of its fields that is "
+                "a string or a number"
+            )
+        self.has_blank = self.has_blank or value in (None, "")
+        return value, parameter
+
+
+def _shortened(key: str) -> str:
+    """Replace the end of a key that is too long for the database with a hash of the whole key."""
+    data = key.encode(errors="surrogatepass")
+    if len(data) <= _MAX_KEY_BYTES:
+        return key
+    digest = sha256(data).hexdigest()
+    return data[: _MAX_KEY_BYTES - len(digest)].decode(errors="ignore") + digest
