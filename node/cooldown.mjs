@@ -14,12 +14,10 @@ export class Cooldown {
   #endsAt = 0;
   #behindAt = performance.now(); // The last overdue job, or the end of the last pause.
   #isReported = false;
-  #queue;
   #log;
 
-  /** @param {string} queue @param {import("./log.mjs").Log} log */
-  constructor(queue, log) {
-    this.#queue = queue;
+  /** @param {import("./log.mjs").Log} log */
+  constructor(log) {
     this.#log = log;
   }
 
@@ -40,7 +38,7 @@ export class Cooldown {
     if (this.#isReported) return;
     this.#isReported = true;
     this.#log.warn(
-      `queue ${this.#queue}: claiming less often, because a claim read ${dead_rows} dead rows. ` +
+      `claiming less often, because a claim read ${dead_rows} dead rows. ` +
         "Look for a dump or a long transaction with SELECT * FROM alkstore.doctor.",
     );
   }

@@ -3,7 +3,6 @@
 /**
  * @typedef {string | bigint} Int64 A string on PostgreSQL and a bigint on SQLite. A number would round a job ID.
  * @typedef {{ queue: string, job_id: Int64, attempt: Int64 }} Claim
- * @typedef {{ query(text: string, values: any[]): Promise<{ rows: any[] }> }} PostgresClient A client or pool of node-postgres.
  */
 
 /**
@@ -27,7 +26,8 @@
  * @typedef {Request & { worker_id: string, n: number, capacity: number, idle: boolean }} ClaimArguments
  * @typedef {{ dead_rows: number, server_ms: number }} Cost What a claim has cost a PostgreSQL server.
  * @typedef {{ jobs: ClaimedJob[], stoppedBy?: string | null, cost?: Cost }} Claimed
- * @typedef {{ outcome: "ack" | "retry" | "fail" | "release" | "decline" | "heartbeat", error?: string, delay_s?: number }} Outcome
+ * @typedef {"ack" | "retry" | "fail" | "release" | "decline" | "heartbeat"} OutcomeName
+ * @typedef {{ outcome: OutcomeName, error?: string, delay_s?: number, onAnswer?: (isAccepted: boolean) => void }} Outcome
  * @typedef {{ claim: Claim, outcome: Outcome }} Settlement
  * @typedef {{ total: number, succeeded: number, dead: number, cancelled: number }} Batch
  * @typedef {{ key: string, parent: string, children: string[], always: boolean }} NewBatch The payloads are JSON text.
@@ -36,6 +36,8 @@
 
 /**
  * @typedef {object} Database
+ * @property {import("./client.mjs").Engine} engine
+ * @property {() => Promise<string>} version The version of the installed schema.
  * @property {(call: "claim_next" | "claim_with_capacity", args: ClaimArguments) => Promise<Claimed>} claim
  * @property {(request: Request, capacity: number) => Promise<ClaimedJob[]>} findClaims
  * @property {(settlements: Settlement[]) => Promise<("accepted" | "rejected" | "locked")[]>} settle Takes any outcomes of one queue,
@@ -49,11 +51,11 @@
  * @property {(claim: Claim) => Promise<Batch | undefined>} getBatch
  * @property {(claim: Claim) => Promise<(string | null)[]>} childResults
  * @property {(claim: Claim, batch: NewBatch) => Promise<Int64 | false>} createBatch Returns false if the claim is not valid.
- * @property {(connection: any, claim: Claim) => boolean | Promise<boolean>} ackOn Acks on the application's connection.
  * @property {(queue: string, wake: () => void, log: import("./log.mjs").Log) => Subscription} listen
  * @property {(error: unknown) => boolean} isTransient Whether the call that failed may succeed later.
  */
 
+export const OLDEST_SCHEMA = "0.32.0";
 export const CALL_TIMEOUT_MS = 15_000;
 export const MAX_PREFETCH_BYTES = 16_000_000; // Jobs that start at once get their payloads regardless.
 export const MAX_FIRED = 1000; // The most runs or schedules that are fired at a time.

@@ -22,15 +22,14 @@ export class Executor {
   #leases = new Set();
   /** @type {Lease[]} The prefetched jobs, in the order of their claims. */
   #waiting = [];
-  /** @type {Set<Attempt>} */
-  #attempts = new Set();
+  /** @type {Map<Attempt, Promise<void>>} Each running attempt, and its end. */
+  #attempts = new Map();
   #unsent = 0; // The jobs whose outcomes are on their way.
   /** @type {Lease | undefined} A possible poison job, beside which nothing is claimed. */
   #alone;
   #lastStartAt = 0;
   /** @type {NodeJS.Timeout | undefined} */
   #staleTimer;
-  #isStopping = false;
 
   /**
    * @param {import("./worker.mjs").Context} context
@@ -44,6 +43,14 @@ export class Executor {
 
   isIdle() {
     return this.#leases.size === 0;
+  }
+
+  leases() {
+    return [...this.#leases];
+  }
+
+  hasAloneJob() {
+    return this.#alone !== undefined;
   }
 
   /** Returns how many jobs could start now. */
@@ -65,7 +72,7 @@ export class Executor {
     for (const lease of leases) this.#leases.add(lease); // First, because a handler can start a shutdown.
     for (const lease of leases) {
       if (lease.job.alone) this.#alone = lease;
-      if (this.#isStopping || lease.job.payload === null) this.#finish(lease, RELEASE);
+      if (this.#context.stage() !== "serving" || lease.job.payload === null) this.#finish(lease, RELEASE);
       else if (this.capacity() > 0) this.#serve(lease);
       else this.#waiting.push(lease);
     }
@@ -73,14 +80,15 @@ export class Executor {
   }
 
   startShutdown() {
-    this.#isStopping = true;
     this.#releaseWaiting();
-    for (const attempt of this.#attempts) attempt.startShutdown();
+    for (const attempt of this.#attempts.keys()) attempt.startShutdown();
   }
 
-  endGracePeriod() {
+  /** Returns when every handler has ended or was given up. */
+  async endGracePeriod() {
     for (const lease of this.#leases) lease.endGracePeriod();
-    for (const attempt of this.#attempts) attempt.endGracePeriod();
+    for (const attempt of this.#attempts.keys()) attempt.endGracePeriod();
+    await Promise.all(this.#attempts.values());
   }
 
   /** @param {Lease} first Runs this job on a free handler, and then prefetched ones until none is left. */
@@ -103,7 +111,7 @@ export class Executor {
   async #run(lease) {
     // After a lost reply, a slow claim or a blocked event loop, another worker may have the job by now.
     if (lease.msUntilHeartbeat() <= 0) await lease.renew();
-    if (this.#isStopping || lease.isLost) {
+    if (this.#context.stage() !== "serving" || lease.isLost) {
       this.#finish(lease, RELEASE);
       return;
     }
@@ -115,12 +123,13 @@ export class Executor {
         if (this.#alone === lease) this.#alone = undefined;
         freeHandler();
       });
-      this.#attempts.add(attempt);
-      attempt.run().then((outcome) => {
+      const ended = attempt.run().then((outcome) => {
         this.#attempts.delete(attempt);
         this.#finish(lease, outcome);
         freeHandler();
       });
+      this.#attempts.set(attempt, ended);
+      if (this.#context.stage() !== "serving") attempt.startShutdown(); // The handler itself has started it.
     });
     this.#policy.recordFinished(performance.now() - startedAt);
   }

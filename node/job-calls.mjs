@@ -1,10 +1,14 @@
 // Makes the database calls of one handler: in order, under its claim, and again after a transient error.
 
+import { callOn } from "./client.mjs";
+import { CLIENT_SQL } from "./client-sql.mjs";
 import { retry, Semaphore } from "./waiting.mjs";
 
 /** @import { Claim, Database } from "./database.mjs" */
 
 export class JobCalls {
+  /** Whether the handler has called `job.ack`. Only its transaction may then ack the job. */
+  hasTriedAck = false;
   #lease;
   #context;
   #signal;
@@ -56,15 +60,21 @@ export class JobCalls {
     return result === false ? this.#refuse(name) : result;
   }
 
-  /** @type {(connection: unknown) => void | Promise<void>} Is synchronous on SQLite, so that an error ends the driver's transaction. */
-  ackOn(connection) {
+  /** @type {(client: unknown) => any} Is synchronous on a SQLite connection, so that an error ends the driver's transaction. */
+  ackOn(client) {
+    const { db, settings } = this.#context;
     this.#checkOpen();
+    this.hasTriedAck = true;
     /** @param {boolean} isAccepted */
     const record = (isAccepted) => {
       if (!isAccepted) this.#refuse("ack");
       this.#lease.isAcked = true;
     };
-    const result = this.#context.db.ackOn(connection, this.#lease.claim);
+    const result = callOn(client, (engine) => {
+      if (engine !== db.engine)
+        throw new TypeError(`Invalid database: job.ack got a client for ${engine}, but the job is on ${db.engine}.`);
+      return CLIENT_SQL[engine].ack(this.#lease.claim, settings.schema);
+    });
     if (typeof result === "boolean") return record(result);
     return this.required(result.then(record));
   }

@@ -4,13 +4,16 @@ import { createHash } from "node:crypto";
 import { fromJson, toJson } from "./json.mjs";
 import { checkNames } from "./options.mjs";
 
-/** @import { Batch, Int64, PostgresClient } from "./database.mjs" */
-/** @import { SqliteConnection } from "./sqlite-connection.mjs" */
+/** @import { Client, Result } from "./client.mjs" */
+/** @import { Batch, Int64 } from "./database.mjs" */
 
+/** @template [Data=unknown] The type of the parsed payload. */
 export class Job {
   #calls;
-  /** @type {string | undefined} The latest progress that the handler has passed. */
-  #progress;
+  /** @type {{ value: any } | undefined} */
+  #parsed;
+  /** @type {{ progress: string, stored?: Promise<void> } | undefined} The write of the progress that has not started yet. */
+  #nextWrite;
   /** @type {string[]} A hash of the arguments of each `createBatch` in this attempt. */
   #batches = [];
   /** @type {string | undefined} Set this to count the attempt under a task name on the dashboard. */
@@ -41,24 +44,42 @@ export class Job {
     this.signal = signal;
   }
 
+  /** @returns {Data} The parsed payload. An integer that a number would round is a bigint. */
+  get data() {
+    this.#parsed ??= { value: fromJson(this.payload) };
+    return this.#parsed.value;
+  }
+
   /**
    * Stores the job's progress. A callback may ignore the promise: its rejection does not end the process.
    * @param {unknown} progress
    * @returns {Promise<void>}
    */
   setProgress(progress) {
-    return this.#calls.optional(this.#storeProgress(progress));
+    let text;
+    try {
+      text = toJson(progress);
+    } catch (error) {
+      return this.#calls.optional(Promise.reject(error));
+    }
+    // A callback can report faster than the database stores, so the calls before a write's turn share that write.
+    const write = this.#nextWrite ?? { progress: text };
+    this.#nextWrite = write;
+    write.progress = text;
+    write.stored ??= this.#calls.optional(this.#storeProgress(write));
+    return write.stored;
   }
 
-  /** @param {unknown} value */
-  async #storeProgress(value) {
-    const progress = toJson(value);
-    this.#progress = progress;
-    // A callback can report faster than the database stores, so a call that is outdated at its turn is skipped.
-    await this.#calls.write(
-      "set_progress",
-      async (db, claim) => this.#progress !== progress || db.call("set_progress", { ...claim, progress }),
-    );
+  /** @param {{ progress: string }} write */
+  async #storeProgress(write) {
+    const stopSharing = () => {
+      if (this.#nextWrite === write) this.#nextWrite = undefined;
+    };
+    const stored = this.#calls.write("set_progress", (db, claim) => {
+      stopSharing();
+      return db.call("set_progress", { ...claim, progress: write.progress });
+    });
+    await stored.finally(stopSharing);
   }
 
   /** @returns {Promise<unknown>} The latest progress, also of an earlier attempt, or null. */
@@ -121,18 +142,12 @@ export class Job {
   }
 
   /**
-   * Acks the job in the connection's transaction, so that both commit together. Throws if the claim is no longer valid.
-   * @overload
-   * @param {SqliteConnection} db
-   * @returns {void}
+   * Acks the job in the client's transaction, so that both commit together. If that does not commit, the job is retried.
+   * Throws outside a transaction, or if the claim is no longer valid.
+   * @template {Client} C
+   * @param {C} db
+   * @returns {Result<C, void>}
    */
-  /**
-   * Acks the job in the client's transaction, so that both commit together. Rejects if the claim is no longer valid.
-   * @overload
-   * @param {PostgresClient} db
-   * @returns {Promise<void>}
-   */
-  /** @param {SqliteConnection | PostgresClient} db @returns {void | Promise<void>} */
   ack(db) {
     return this.#calls.ackOn(db);
   }

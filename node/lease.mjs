@@ -5,7 +5,7 @@ import { summarize } from "./errors.mjs";
 /** @import { ClaimedJob, Outcome } from "./database.mjs" */
 
 const MAX_HEARTBEAT_MS = 10_000; // A heartbeat also detects that the job was cancelled.
-const LAST_RETRIES_MS = 5000; // How long a call is repeated after a shutdown's grace period.
+export const LAST_RETRIES_MS = 5000; // How long a call is repeated after a shutdown's grace period.
 
 /** @type {Outcome} */
 const HEARTBEAT = { outcome: "heartbeat" };
@@ -13,7 +13,7 @@ const HEARTBEAT = { outcome: "heartbeat" };
 export class Lease {
   receivedAt = performance.now();
   isLost = false;
-  /** Whether the handler has acked the job in its own transaction. That may still roll back, so a refusal is no news. */
+  /** Whether the handler has acked the job in its own transaction. A refusal then only shows that this has committed. */
   isAcked = false;
   #context;
   #renewedAt;
@@ -87,7 +87,7 @@ export class Lease {
   lose(why) {
     if (this.isLost) return;
     this.isLost = true;
-    this.#context.log.error(`job ${this.job.job_id}: ${why}`);
+    this.#context.log.error(`job ${this.job.job_id}: ${why}`, this.job.queue);
     this.#onLost();
   }
 
@@ -99,10 +99,12 @@ export class Lease {
   async #send(completer, outcome) {
     try {
       const isAccepted = await completer.send(this, outcome);
+      outcome.onAnswer?.(isAccepted);
       if (!isAccepted && !this.isAcked) this.lose(`${outcome.outcome} refused, the claim is no longer valid`);
       return true;
     } catch (error) {
       this.lose(`${outcome.outcome} failed, giving up the claim: ${summarize(error)}`);
+      this.#context.log.callOnError(error);
       return false;
     }
   }

@@ -1,6 +1,7 @@
 // The connections to one PostgreSQL database, which all workers of a process share: a pool for calls, and one for wake-ups.
 
 import { createHash } from "node:crypto";
+import { inspect } from "node:util";
 import { CALL_TIMEOUT_MS } from "./database.mjs";
 import { summarize } from "./errors.mjs";
 import { Semaphore } from "./waiting.mjs";
@@ -10,6 +11,7 @@ import { Semaphore } from "./waiting.mjs";
 
 const MAX_CONNECTIONS = 5; // Besides the one for wake-ups.
 const IDLE_MS = 60_000; // With pg's default of ten seconds, each check-in would open a new connection.
+const CLOSE_MS = 1000; // How long the calls that nobody waits for any more may delay the close.
 // 25P04 is a transaction_timeout. Poolers and Citus use XX000 for passing faults.
 const TRANSIENT_STATES = /^(08|40|53|55|57|58|25006|25P04|XX000)/;
 // Poolers and the driver itself report these permanent faults like passing ones.
@@ -38,6 +40,8 @@ export class PostgresPool {
   preparesStatements = true;
   /** @type {Map<string, string>} The name of each prepared statement, by its text. */
   #names = new Map();
+  /** @type {Set<Client>} Unlike a pool's events, this includes the clients that are still connecting. */
+  #clients = new Set();
   #pg;
   #calls;
   #listening;
@@ -45,13 +49,14 @@ export class PostgresPool {
 
   /** @param {Awaited<ReturnType<typeof loadDriver>>} pg @param {PostgresSettings} given */
   constructor(pg, given) {
-    const timeoutMs = given.query_timeout ?? CALL_TIMEOUT_MS;
+    const timeoutMs = timeoutOf(given, "query_timeout");
     const max = Math.min((Number(given.max) || Infinity) + 1, MAX_CONNECTIONS);
     const settings = {
       ...given,
+      Client: trackingClients(given.Client ?? pg.Client, this.#clients),
       password: typeof given.password === "function" ? markingErrors(given.password) : given.password,
       // Without timeouts, a connection that died silently would block its call for many minutes.
-      connectionTimeoutMillis: given.connectionTimeoutMillis ?? CALL_TIMEOUT_MS,
+      connectionTimeoutMillis: timeoutOf(given, "connectionTimeoutMillis"),
       query_timeout: timeoutMs,
       idleTimeoutMillis: IDLE_MS,
       binary: false, // PARSERS read text.
@@ -113,11 +118,35 @@ export class PostgresPool {
   }
 
   async close() {
+    const disconnect = () => {
+      for (const client of this.#clients) socketOf(client).destroy();
+    };
+    const timer = setTimeout(disconnect, CLOSE_MS);
     await Promise.all([this.#calls.end(), this.#listening.end()]);
+    clearTimeout(timer);
   }
 }
 
-/** @type {(client: PoolClient) => import("node:net").Socket} */
+/** @type {(settings: PostgresSettings, name: string) => number} Like pg, this takes text, as from an environment variable. */
+function timeoutOf(settings, name) {
+  const ms = Number(settings[name] ?? CALL_TIMEOUT_MS);
+  if (ms >= 0 && ms < 2 ** 31) return ms;
+  throw new RangeError(`Invalid ${name} ${inspect(settings[name])}: expected a number of milliseconds.`);
+}
+
+/** @type {(Base: typeof Client, clients: Set<Client>) => typeof Client} */
+function trackingClients(Base, clients) {
+  return class extends Base {
+    /** @param {ConstructorParameters<typeof Client>} args */
+    constructor(...args) {
+      super(...args);
+      clients.add(this);
+      this.once("end", () => clients.delete(this));
+    }
+  };
+}
+
+/** @type {(client: Client | PoolClient) => import("node:net").Socket} */
 const socketOf = (client) => /** @type {any} */ (client).connection.stream;
 
 /** @param {Pool} pool Keeps a broken connection from ending the process, or from blocking its exit. */

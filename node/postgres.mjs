@@ -1,14 +1,14 @@
-// The SQL for PostgreSQL.
+// The worker's SQL for PostgreSQL.
 
 import { BATCH_COUNTS, BATCH_KEY_TTL_S, INHERITED_OPTIONS, MAX_FIRED, MAX_PREFETCH_BYTES, NOTICES } from "./database.mjs";
 
-/** @import { Database, PostgresClient } from "./database.mjs" */
+/** @import { Database } from "./database.mjs" */
 
 const INDEXES_MS = 60_000; // An upgrade or REINDEX CONCURRENTLY changes the OIDs of the indexes.
 const GRANT_MS = 5000; // How soon a new grant to fire schedules takes effect.
 
 /** @param {string} name */
-const quote = (name) => `"${name.replaceAll('"', '""')}"`;
+export const quote = (name) => `"${name.replaceAll('"', '""')}"`;
 /** @param {object} args */
 const named = (args) => Object.keys(args).map((name, index) => `${name} => $${index + 1}`);
 
@@ -64,6 +64,10 @@ export function postgres(pool, listener, schemaName) {
   const mayFire = cached(GRANT_MS, () => evaluate("has_function_privilege($1, 'EXECUTE')", `${schema}.fire_schedules(text, bigint)`));
 
   return {
+    engine: "postgres",
+
+    version: () => evaluate(`${schema}.version()`),
+
     async claim(call, { queue, worker_id, n, capacity, idle, instance, request }) {
       const args = { queue, worker_id, n, capacity, idle, instance, request };
       // The dead rows that the session has read in alkstore's indexes. Only differences are meaningful.
@@ -142,30 +146,8 @@ export function postgres(pool, listener, schemaName) {
       return row?.job_id ?? false;
     },
 
-    ackOn(client, { queue, job_id, attempt }) {
-      if (typeof client?.query !== "function" || "idleCount" in client) {
-        throw new TypeError("Invalid connection: pass the pg client that has your transaction. A pool would commit the ack by itself.");
-      }
-      const sql = `SELECT 1 WHERE ${schema}.ack($1, $2, $3)`;
-      return /** @type {PostgresClient} */ (client).query(sql, [queue, job_id, attempt]).then(({ rows }) => rows.length > 0);
-    },
-
     listen: (queue, wake, log) => listener.subscribe({ schema, queue, wake, log }),
 
     isTransient: (error) => pool.isTransient(error),
   };
-}
-
-/**
- * Enqueues on the application's client or pool, whose type parsers must not round the ID.
- * @param {PostgresClient} client
- * @param {string} schemaName
- * @param {{ [name: string]: unknown, run_at?: Date }} args Those of `enqueue` or `enqueue_once`.
- * @returns {Promise<string | null>}
- */
-export async function enqueueOnPostgres(client, schemaName, args) {
-  const call = "idempotency_key" in args ? "enqueue_once" : "enqueue";
-  const values = Object.values(args.run_at ? { ...args, run_at: args.run_at.toISOString() } : args);
-  const sql = `SELECT job_id::text FROM ${quote(schemaName)}.${call}(${named(args)}) AS result (job_id)`;
-  return (await client.query(sql, values)).rows[0].job_id;
 }

@@ -8,6 +8,9 @@ import { CALL_TIMEOUT_MS } from "./database.mjs";
 export const DRIVERS = "a connection of node:sqlite, better-sqlite3, bun:sqlite or libsql";
 const LOCK_POLL_MS = 5;
 
+/** @param {any} db */
+export const isSqliteConnection = (db) => [db?.prepare, db?.exec, db?.close].every((method) => typeof method === "function");
+
 /** @type {WeakMap<SqliteConnection, Map<string, any>>} Preparing a call compiles its triggers, which is slow. */
 const statementsOf = new WeakMap();
 
@@ -28,7 +31,9 @@ export function all(db, sql, ...values) {
     statementsOf.set(db, (statementsOf.get(db) ?? new Map()).set(sql, statement));
   }
   try {
-    return statement.all(...values);
+    if (statement.reader !== false) return statement.all(...values);
+    statement.run(...values); // better-sqlite3 refuses `all` for a statement without columns.
+    return [];
   } catch (error) {
     // The application may have closed and reopened the connection. After a lock, libsql keeps a statement active until its next use.
     if (!isLocked(error)) statementsOf.get(db)?.delete(sql);

@@ -1,4 +1,4 @@
-// The SQL for SQLite.
+// The worker's SQL for SQLite.
 
 import { setImmediate as yieldToEventLoop } from "node:timers/promises";
 import { BATCH_COUNTS, BATCH_KEY_TTL_S, INHERITED_OPTIONS, MAX_FIRED, MAX_PREFETCH_BYTES, NOTICES } from "./database.mjs";
@@ -34,6 +34,10 @@ export function sqlite(db) {
   }
 
   return {
+    engine: "sqlite",
+
+    version: async () => (await file.read("SELECT version FROM alkstore_version"))[0].version,
+
     claim: (name, args) =>
       file.write(() => {
         insert(db, name, { ...args, idle: Number(args.idle) });
@@ -114,8 +118,6 @@ export function sqlite(db) {
         return job_id;
       }),
 
-    ackOn: (connection, claim) => insert(connection, "ack", claim).length > 0,
-
     // SQLite has no notifications, but data_version changes when another connection commits.
     listen(queue, wake, log) {
       /** @type {unknown} */
@@ -132,22 +134,4 @@ export function sqlite(db) {
 
     isTransient,
   };
-}
-
-/**
- * Enqueues on the application's connection.
- * @param {SqliteConnection} db
- * @param {{ [name: string]: unknown, run_at?: Date }} args Those of `enqueue` or `enqueue_once`.
- * @returns {bigint | null}
- */
-export function enqueueOnSqlite(db, args) {
-  const values = args.run_at ? { ...args, run_at: toSeconds(args.run_at) } : args;
-  if ("idempotency_key" in args) return insert(db, "enqueue_once", values, "(SELECT job_id FROM alkstore_enqueued_once) AS id")[0].id;
-  return insert(db, "enqueue", values, "job_id")[0]?.job_id ?? null;
-}
-
-/** @param {Date} date A job must not start early, and a job for the present must be ready at once. */
-function toSeconds(date) {
-  const seconds = date.getTime() / 1000;
-  return date.getTime() > Date.now() ? Math.ceil(seconds) : Math.floor(seconds);
 }

@@ -6,7 +6,7 @@ import { postgres } from "./postgres.mjs";
 import { PostgresListener } from "./postgres-listener.mjs";
 import { loadDriver, PostgresPool } from "./postgres-pool.mjs";
 import { sqlite } from "./sqlite.mjs";
-import { all, DRIVERS } from "./sqlite-connection.mjs";
+import { all, DRIVERS, isSqliteConnection } from "./sqlite-connection.mjs";
 
 /** @import { Database } from "./database.mjs" */
 /** @import { Settings } from "./options.mjs" */
@@ -22,27 +22,33 @@ import { all, DRIVERS } from "./sqlite-connection.mjs";
 const FOR_POSTGRES = "For PostgreSQL, pass a URL or a pool's settings, such as pool.options.";
 const FOR_SQLITE = 'For SQLite, pass a function that opens a new connection, such as () => new Database("app.db").';
 
-/** @type {(target: Target, options: Settings) => Promise<Connected>} The errors leave out the target, which can have a password. */
+/** @type {(target: Target, options: Settings) => Promise<Connected>} */
 export async function connect(target, options) {
+  if (typeof target !== "function") return connectPostgres(postgresSettingsOf(target), options);
+  const connection = await openSqlite(target);
+  return { db: sqlite(connection), close: () => connection.close() };
+}
+
+/** @type {(target: string | PostgresSettings) => PostgresSettings} The errors leave out the target, which can have a password. */
+export function postgresSettingsOf(target) {
   if (!target) throw new TypeError(`No database. ${FOR_POSTGRES} ${FOR_SQLITE}`);
-  if (typeof target === "function") return connectSqlite(target);
   if (typeof target === "string") {
-    if (/^postgres(ql)?:/.test(target)) return connectPostgres({ connectionString: target }, options);
+    if (/^postgres(ql)?:/.test(target)) return { connectionString: target, password: undefined };
     // The package chooses no SQLite driver, because two drivers in one process ignore each other's locks and corrupt the file.
     throw new TypeError(
       "Invalid database: a string must be a PostgreSQL URL, which starts with postgresql://. " +
         'For SQLite, pass a function that opens the file with your own driver, such as () => new Database("app.db").',
     );
   }
-  if (isSettings(target)) return connectPostgres(target, options);
-  throw new TypeError(`Invalid database: the worker cannot share a pool or an open connection. ${FOR_POSTGRES} ${FOR_SQLITE}`);
+  if (isSettings(target)) return { ...target, password: target.password }; // `pool.options` hides the password from `...target`.
+  throw new TypeError(`Invalid database: this call cannot share a pool or an open connection. ${FOR_POSTGRES} ${FOR_SQLITE}`);
 }
 
 /** @param {object} target pg would take any other object, such as an ORM's client, for empty settings, and connect to localhost. */
 function isSettings(target) {
   const prototype = Object.getPrototypeOf(target);
   const isPlain = prototype === null || Object.getPrototypeOf(prototype) === null; // Jest has its own Object.prototype.
-  return isPlain && !("query" in target) && !("prepare" in target);
+  return isPlain && !["query", "prepare", "postgres", "sqlite"].some((name) => name in target);
 }
 
 /**
@@ -51,9 +57,8 @@ function isSettings(target) {
  */
 const servers = new Set();
 
-/** @type {(given: PostgresSettings, options: Settings) => Promise<Connected>} */
-async function connectPostgres(given, { schema, listen }) {
-  const settings = { ...given, password: given.password }; // `pool.options` hides the password from `...given`.
+/** @type {(settings: PostgresSettings, options: Settings) => Promise<Connected>} */
+async function connectPostgres(settings, { schema, listen }) {
   const pg = await loadDriver();
   const server =
     [...servers].find((each) => isDeepStrictEqual(each.settings, settings)) ?? addServer(new PostgresPool(pg, settings), settings);
@@ -65,8 +70,7 @@ async function connectPostgres(given, { schema, listen }) {
   async function close() {
     if (--server.workers > 0) return;
     servers.delete(server);
-    await listener.close();
-    await pool.close();
+    await Promise.all([listener.close(), pool.close()]);
   }
   return { db, close };
 }
@@ -78,10 +82,10 @@ function addServer(pool, settings) {
   return server;
 }
 
-/** @type {(open: OpenSqlite) => Promise<Connected>} */
-async function connectSqlite(open) {
+/** @type {(open: OpenSqlite) => Promise<SqliteConnection>} */
+export async function openSqlite(open) {
   const connection = await open();
-  if (![connection?.prepare, connection?.exec, connection?.close].every((method) => typeof method === "function")) throw notSqlite();
+  if (!isSqliteConnection(connection)) throw notSqlite();
   // Only a second call shows whether the function returns the application's own connection, which must be left as it is.
   const second = await open();
   if (second === connection) throw new TypeError(`Invalid database: the function returned the same connection twice. ${FOR_SQLITE}`);
@@ -93,7 +97,7 @@ async function connectSqlite(open) {
     connection.close();
     throw notSqlite({ cause });
   }
-  return { db: sqlite(connection), close: () => connection.close() };
+  return connection;
 }
 
 /** @param {{ cause: unknown }} [options] */

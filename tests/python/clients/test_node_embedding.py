@@ -100,6 +100,5 @@ def test_beside_a_web_server_the_application_ends_the_worker(node_copy, target, 
 def test_the_systems_node_can_require_the_worker(node_copy):
     script = 'console.log(Object.keys(require("alkstore")).join())'
     (node_copy / "exports.cjs").write_text(script)
-    assert (
-        output("node", node_copy / "exports.cjs") == "Decline,Fail,Job,Retry,Snooze,enqueue,work\n"
-    )
+    names = "Decline,Fail,Job,Retry,Snooze,cancel,enqueue,enqueueBatch,getStatus,install,work"
+    assert output("node", node_copy / "exports.cjs") == f"{names}\n"

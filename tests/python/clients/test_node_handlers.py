@@ -123,8 +123,39 @@ def test_the_logger_gets_every_message_and_cannot_break_the_worker(run_node, web
         console.log(...logger.lines);
         await assert.rejects(drain(() => {}, { logger: console.log }), /Invalid logger/);"""
     printed, log = run_node(code)
-    assert printed == f"job {failing}: attempt 1 failed: no\n"
-    assert re.fullmatch(r"job \d+: ack refused, .*\n", log)
+    assert printed == f"queue webhooks: job {failing}: attempt 1 failed: no\n"
+    assert re.fullmatch(r"queue webhooks: job \d+: ack refused, .*\n", log)
+
+
+@on_sqlite
+def test_hooks_report_readiness_and_errors_and_cannot_break_the_worker(run_node, webhooks):
+    failing, _, _ = webhooks.tenant("acme").enqueue_batch(["fail", "snooze", "ack"])
+    code = """
+        const thrown = new Error("no");
+        await drain((job) => {
+          console.log(job.data);
+          if (job.data !== "ack") throw job.data === "fail" ? thrown : new Snooze(60);
+        }, {
+          onReady: () => console.log("ready"),
+          async onError(error, job) {
+            console.log(error === thrown, job.data);
+            throw new Error("the tracker is down");
+          },
+        });"""
+    printed, log = run_node(code)
+    assert printed.splitlines() == ["ready", "fail", "true fail", "snooze", "ack"]
+    assert log.startswith(f"queue webhooks/tenant=acme: job {failing}: attempt 1 failed: Error: no")
+    assert log.endswith("queue webhooks: onError failed: Error: the tracker is down\n")
+
+
+@on_sqlite
+@pytest.mark.parametrize(("age_s", "delay_s"), [(0, 5), (100, 25), (1000, 60)])
+def test_a_declined_job_waits_as_long_as_with_python(run_node, clock, webhooks, age_s, delay_s):
+    job_id = webhooks.enqueue(1)
+    clock.advance(age_s)
+    run_node('await drain(() => new Decline("unknown task"));')
+    job = webhooks.get_job(job_id)
+    assert (job.run_at - job.created_at).total_seconds() == age_s + delay_s
 
 
 @on_sqlite
@@ -159,15 +190,18 @@ def test_workers_and_producers_use_their_own_schemas(run_node, target, select):
         const seen = [];
         const workers = ["My jobs", undefined].map((schema) => work(target, "q", async (job) => {
           if (job.payload === '"split"') return job.createBatch(schema ?? "default", ["child"]);
+          const client = await pool.connect();
+          await client.query("BEGIN");
           await job.ack(client);
+          await client.query("COMMIT");
+          client.release();
           if (seen.push(`${schema}: ${job.payload}`) === 4) stop.abort();
         }, { schema, signal: stop.signal }));
-        const client = await connect().connect();
+        const pool = connect();
         for (const schema of ["My jobs", undefined]) {
-          await enqueue(client, "q", "split", { schema });
+          await enqueue(pool, "q", "split", { schema });
         }
         await Promise.all(workers);
-        client.release();
         console.log(seen.sort().join("|"));"""
     expected = 'My jobs: "My jobs"|My jobs: "child"|undefined: "child"|undefined: "default"\n'
     assert run_node(code) == (expected, "")
@@ -189,5 +223,6 @@ def test_a_full_disk_ends_neither_the_worker_nor_an_ack(run_node, target, webhoo
         const limit = (pages) => opened[0].pragma(`max_page_count = ${pages}`);
         const error = (text) => console.log(text) ?? limit(1e6);
         await runJobs(open, 1, () => limit(1), { logger: { warn: error, error } });"""
-    assert run_node(code)[0] == f"job {job_id}: ack failed: SqliteError: database or disk is full\n"
+    error = "SqliteError: database or disk is full"
+    assert run_node(code)[0] == f"queue webhooks: job {job_id}: ack failed: {error}\n"
     assert is_gone(webhooks, job_id)

@@ -64,6 +64,21 @@ def test_some_jobs_are_never_prefetched(kind, run_node, webhooks):
     assert peak == 1
 
 
+def test_a_last_attempt_waits_neither_for_a_handler_nor_for_its_ack(run_node, store):
+    """Short jobs have earned a large prefetch when the last attempts arrive."""
+    webhooks = store.queue("webhooks", max_attempts=2)
+    webhooks.enqueue_batch(["last"] * 40)
+    for job in webhooks.claim_batch("test", 40):
+        job.retry(delay_s=0)
+    webhooks.enqueue_batch(["first"] * 100, priority=1)
+    code = """
+        const claimed = "SELECT 1 FROM @jobs WHERE state = 'processing' AND attempts > 1 + released";
+        const counts = new Set();
+        await drain(async (job) => job.isLastAttempt && counts.add((await rowsOf(claimed)).length));
+        console.log(...counts);"""  # noqa: E501
+    assert run_node(code) == ("1\n", "")
+
+
 @on_postgres
 @pytest.mark.parametrize("tenants", [0, 50])
 def test_a_backlog_needs_few_calls(tenants, run_node, target, webhooks):
@@ -131,5 +146,5 @@ def test_one_jobs_refused_ack_does_not_fail_the_others(run_node, engine, store, 
             BEGIN SELECT RAISE(ABORT, 'refused'); END""",
     )
     _, log = run_node("await drain(() => {}, { concurrency: 9 });")
-    assert log.startswith(f"job {refused}: ack failed, giving up the claim")
+    assert log.startswith(f"queue webhooks: job {refused}: ack failed, giving up the claim")
     assert select("job_id", "jobs") == [(refused,)]

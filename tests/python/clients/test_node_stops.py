@@ -32,7 +32,7 @@ def test_no_retry_runs_beside_a_handler_that_ignores_its_time_limit(run_node, we
         }, { timeoutMs: 1, logger });
         console.log(...started, ...lines);"""
     printed, _ = run_node(LOGGER + code)
-    assert printed.startswith('"slow" "next" job ')
+    assert printed.startswith('"slow" "next" queue webhooks: job ')
     assert printed.endswith(": the handler ignores job.signal; waiting for up to 300 s more\n")
     assert select("job_id", "jobs") == []  # Its late outcome has counted.
 
@@ -101,6 +101,34 @@ def test_a_shutdown_does_not_give_back_a_jobs_only_attempt(run_node, webhooks):
     assert "max_attempts=1 keeps it from starting again" in webhooks.get_job(once).last_error
     for job in map(webhooks.get_job, (twice, child)):
         assert (job.condition, job.released) == ("ready", 1)
+
+
+@on_sqlite
+def test_any_error_during_a_shutdown_releases_the_job(run_node, webhooks):
+    wrapped, chosen = webhooks.enqueue_batch(["wrapped", "chosen"])
+    code = """
+        const stop = new AbortController();
+        await work(database, "webhooks", async (job, signal) => {
+          if (job.data === "chosen") stop.abort();
+          await until(() => signal.aborted);
+          if (job.data === "chosen") throw new Fail("bad data");
+          throw Object.assign(new Error("canceled"), { name: "CanceledError" }); // As from axios.
+        }, { concurrency: 2, signal: stop.signal });"""
+    assert "during the shutdown: CanceledError: canceled" in run_node(code)[1]
+    job = webhooks.get_job(wrapped)
+    assert (job.condition, job.released) == ("ready", 1)
+    assert webhooks.get_job(chosen).last_error == "bad data"
+
+
+@on_sqlite
+def test_progress_that_is_not_awaited_keeps_one_pending_value(run_node, webhooks):
+    webhooks.enqueue(1)
+    code = """
+        await drain(async (job) => {
+          const writes = new Set(Array.from({ length: 1000 }, (_, step) => job.setProgress(step)));
+          console.log(writes.size, await job.getProgress());
+        });"""
+    assert run_node(code) == ("2 999\n", "")  # The first write has started at once.
 
 
 @on_sqlite

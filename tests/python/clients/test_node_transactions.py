@@ -1,43 +1,15 @@
-"""`enqueue` and `job.ack` on the application's connection, and the ORM and cron recipes."""
+"""Calls on the application's own connection, and the cron recipe. See also test_node_orms.py."""
 
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 
 import pytest
 
-from tests.python.clients.example_workers import NODE_MODULES
-from tests.python.helpers.languages import output
 from tests.python.helpers.nodejs import NODE_24, snippet
 from tests.python.helpers.tiers import on_postgres, on_sqlite
 from tests.python.helpers.workers import execute
 
 POOL = "const pool = connect();"
-# What the guide's recipe for each ORM expects.
-ORMS = {
-    "Prisma": """
-        import { PrismaPg } from "@prisma/adapter-pg";
-        import { PrismaClient } from "./generated/index.js";
-        const settings = { connectionString: target, allowExitOnIdle: true };
-        const prisma = new PrismaClient({ adapter: new PrismaPg(settings) });""",
-    "Drizzle": """
-        import { drizzle } from "drizzle-orm/node-postgres";
-        import { pgTable, text } from "drizzle-orm/pg-core";
-        const [db, account] = [drizzle(connect()), pgTable("account", { name: text() })];""",
-    "Kysely": """
-        import { Kysely, PostgresDialect } from "kysely";
-        const db = new Kysely({ dialect: new PostgresDialect({ pool: connect() }) });""",
-}
-PRISMA_SCHEMA = """
-generator client {
-  provider = "prisma-client-js"
-  output = "generated"
-}
-datasource db {
-  provider = "postgresql"
-}
-model account {
-  name String @id
-}"""
 # The second account of one name fails at its commit, after the enqueue.
 ACCOUNTS = "CREATE TABLE account (name text PRIMARY KEY DEFERRABLE INITIALLY DEFERRED)"
 
@@ -45,12 +17,11 @@ ACCOUNTS = "CREATE TABLE account (name text PRIMARY KEY DEFERRABLE INITIALLY DEF
 def sign_up_twice(heading):
     """Return a program that runs the guide's recipe twice, and prints whether each has worked."""
     lines = snippet(heading).splitlines()
-    imports = [line for line in lines if line.startswith("import") and "alkstore" not in line]
     body = "\n".join(line for line in lines if not line.startswith("import"))
-    return f"""{"".join(imports)}
-        async function signUp(name, runAt) {{ {body} }}
+    return f"""
+        async function signUp(name) {{ {body} }}
         for (const _ of [1, 2]) {{
-          const done = signUp("Zoë", new Date("2040-01-02T03:04:05Z"));
+          const done = signUp("Zoë");
           console.log(await done.then(() => true, () => false));
         }}"""
 
@@ -75,22 +46,24 @@ def test_enqueue_joins_the_clients_transaction(run_node, store, select):
 def test_enqueue_and_ack_join_a_sqlite_transaction(node, opener, run_node, select):
     code = f"""
         const Driver = {opener};
-        const db = new Driver(target);
+        const [db, soon] = [new Driver(target), {{ backoff_base_s: 0 }}];
         function inTransaction(end, run) {{
           db.exec("BEGIN IMMEDIATE");
           run();
           db.exec(end);
         }}
         inTransaction("ROLLBACK", () => enqueue(db, "q", "lost"));
-        inTransaction("COMMIT", () => assert.equal(typeof enqueue(db, "q", "kept"), "bigint"));
+        inTransaction("COMMIT", () => enqueue(db, "q", "kept", soon));
         await work(() => new Driver(target), "q", (job) => {{
           console.log(job.payload);
+          assert.throws(() => job.ack(db), /needs an open transaction/);
           inTransaction(job.counted_attempt === 1 ? "ROLLBACK" : "COMMIT", () => job.ack(db));
-          if (job.counted_attempt === 1) throw new Retry("again", {{ delay_s: 0 }});
         }}, {{ burst: true }});"""
     printed, log = run_node(code, node)
     assert printed == '"kept"\n' * 2
-    assert "refused" not in log
+    assert log.endswith(
+        "1 failed: the handler called job.ack, but its transaction did not commit\n"
+    )
     assert select("job_id", "jobs") == []
 
 
@@ -132,24 +105,70 @@ def test_run_at_is_never_early_and_the_present_is_ready(run_node, store):
     assert present.condition == "ready"
 
 
-@on_postgres
-@pytest.mark.parametrize("orm", ORMS)
-def test_the_guides_orm_recipe_joins_the_transaction_and_keeps_the_time(
-    orm, run_node, node_copy, store, select
-):
-    execute(store, ACCOUNTS)
-    if orm == "Prisma":
-        (node_copy / "schema.prisma").write_text(PRISMA_SCHEMA)
-        # Generating a client needs neither the engine for migrations nor any download.
-        offline = {"PRISMA_SCHEMA_ENGINE_BINARY": "/bin/false", "CHECKPOINT_DISABLE": "1"}
-        output(
-            NODE_24, NODE_MODULES / "prisma/build/index.js", "generate", cwd=node_copy, **offline
-        )
-    code = ORMS[orm] + sign_up_twice(f"Enqueue with {orm}")
-    zones = {"TZ": "Asia/Tokyo", "PGOPTIONS": "-c TimeZone=America/New_York"}
-    assert run_node(code, NODE_24, **zones)[0] == "true\nfalse\n"
-    run_at = datetime(2040, 1, 2, 3, 4, 5, tzinfo=UTC)
-    assert select("payload::text, run_at", "jobs") == [('{"name":"Zoë"}', run_at)]
+def test_the_later_of_run_at_and_delay_s_counts(run_node, clock, store):
+    code = """
+        for (const run_at of [new Date("2040-01-02T03:04:05Z"), new Date(0)]) {
+          console.log(String(await enqueue(connect(), "q", 1, { delay_s: 60, run_at })));
+        }"""
+    later, earlier = (store.queue("q").get_job(int(each)) for each in run_node(code)[0].split())
+    assert later.run_at == datetime(2040, 1, 2, 3, 4, 5, tzinfo=UTC)
+    assert (earlier.run_at - earlier.created_at).total_seconds() == 60
+
+
+def test_bulk_enqueue_cancel_and_status(run_node, store):
+    store.queue("webhooks").set_history(keep_s=60)
+    code = """
+        import { cancel as cancelJob, enqueueBatch, getStatus } from "alkstore";
+        const db = connect();
+        const payloads = [{ a: "é" }, "text", null, [1], 2.5];
+        const ids = await enqueueBatch(db, "webhooks", payloads, { max_attempts: 1 });
+        assert.deepEqual(await enqueueBatch(db, "webhooks", []), []);
+        const add = async (...args) => enqueueBatch(db, "webhooks", ...args);
+        await assert.rejects(add([1, NaN]), /it is NaN/);
+        await assert.rejects(add("ab"), /expected an array/);
+        await assert.rejects(add([1], { unique_key: "a" }), /Unknown option unique_key/);
+        assert.equal(await cancelJob(db, "other", ids[4]), false);
+        assert.equal(await cancelJob(db, "webhooks", String(ids[4])), true);
+        assert.equal(await cancelJob(db, "webhooks", ids[4]), false);
+        await assert.rejects(async () => cancelJob(db, "webhooks", null), /Invalid job_id null/);
+        const seen = [];
+        await drain(async (job) => {
+          seen.push([job.job_id, job.data]);
+          await job.setProgress(0);
+          await job.setResult({ n: 1 });
+          if (job.data === null) throw new Fail("no data");
+        });
+        assert.deepEqual(seen, ids.slice(0, 4).map((id, index) => [id, payloads[index]]));
+        const { created_at, run_at, started_at, ended_at, ...first } =
+          await getStatus(db, "webhooks", ids[0]);
+        const expected = { state: "succeeded", attempts: 1, error: null, progress: 0 };
+        assert.deepEqual(first, { ...expected, result: { n: 1 } });
+        assert.ok(started_at <= ended_at && Math.abs(ended_at - Date.now()) < 600_000);
+        for (const [queue, id] of [["webhooks", ids[2]], ["webhooks", ids[4]], ["other", ids[0]]]) {
+          const { state, error, result } = await getStatus(db, queue, id);
+          console.log(state, error, result);
+        }"""
+    assert run_node(code)[0] == "dead no data null\ncancelled null null\nunknown null null\n"
+
+
+@on_sqlite
+def test_a_value_that_json_would_change_is_refused(run_node, select):
+    code = r"""
+        const db = connect();
+        const error = Object.assign(new Error("no such file"), { code: "ENOENT" });
+        const map = Object.assign(new Map([[1, 2]]), { name: "a" });
+        for (const value of [new Uint8Array([1]), error, map, () => 1, Symbol()]) {
+          for (const payload of [value, [value], { value }]) {
+            assert.throws(() => enqueue(db, "q", payload), /Cannot store/);
+          }
+        }
+        assert.throws(() => enqueue(db, "q", 1, new Date()), /Invalid options/);
+        assert.throws(() => enqueue(db, "q", 1, { unique_key: "\ud800" }), /valid Unicode/);
+        class Order { id = 1; onChange = () => {}; }
+        enqueue(db, "q", [new Order(), { id: 2, async total() {} }, new Date(0), Buffer.from([7])]);"""  # noqa: E501
+    assert run_node(code) == ("", "")
+    stored = '[{"id":1},{"id":2},"1970-01-01T00:00:00.000Z",{"type":"Buffer","data":[7]}]'
+    assert select("payload", "jobs") == [(stored,)]
 
 
 @on_postgres
@@ -166,7 +185,7 @@ def test_the_guides_ack_commits_with_the_handlers_writes(run_node, store, select
     )
     recipe = snippet("Ack in your transaction").rstrip().removesuffix(");") + ", { burst: true });"
     _, log = run_node(f"{POOL} const url = target; {recipe}")
-    assert log == f"job {cancelled}: ack refused, the claim is no longer valid\n"
+    assert log == f"queue payments: job {cancelled}: ack refused, the claim is no longer valid\n"
     assert execute(store, "SELECT balance FROM account") == [(1,)]
     assert select("job_id", "jobs") == [(cancelled,)]  # The cancellation has rolled back too.
 
@@ -177,14 +196,45 @@ def test_a_handler_continues_quietly_after_its_ack(run_node, clock, store):
     code = """
         const pool = connect();
         await drain(async (job) => {
-          assert.throws(() => job.ack(pool), /A pool would commit the ack by itself/);
           const client = await pool.connect();
+          await client.query("BEGIN");
           await job.ack(client);
+          await client.query("COMMIT");
           client.release();
           await sleep(1000); // Heartbeats are refused meanwhile.
           console.log(job.signal.aborted);
         });"""
     assert run_node(code) == ("false\n", "")
+
+
+@on_postgres
+def test_an_ack_never_commits_apart_from_the_handlers_transaction(run_node, store, select):
+    """The handler hides every error, and the job must still be retried."""
+    store.queue("webhooks", max_attempts=1).enqueue_batch(range(5))
+    code = """
+        const pool = connect();
+        const client = await pool.connect();
+        const refuse = (ack) => assert.rejects(ack, /needs an open transaction/);
+        const cases = [
+          (job) => refuse(job.ack(pool)),
+          (job) => refuse(job.ack({ postgres: (text, values) => pool.query(text, values) })),
+          (job) => refuse(job.ack(client)),
+          async (job) => {
+            await client.query("BEGIN");
+            await Promise.all([refuse(job.ack(client)), client.query("ROLLBACK")]);
+          },
+          async (job) => {
+            await client.query("BEGIN");
+            await job.ack(client);
+            await client.query("SELECT 1 / 0").catch(() => client.query("COMMIT"));
+          },
+        ];
+        await drain((job) => cases[job.data](job));
+        client.release();"""
+    run_node(code)
+    error = "the handler called job.ack, but its transaction did not commit"
+    assert select("last_error", "dead_jobs") == [(error,)] * 5
+    assert select("sum(done), sum(retried)", "activity") == [(0, 5)]
 
 
 @on_postgres

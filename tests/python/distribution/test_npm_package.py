@@ -20,14 +20,14 @@ import alkstore
 from tests.harness.releases import read_file
 from tests.python.helpers.languages import ROOT, output
 from tests.python.helpers.manual import blocks
-from tests.python.helpers.nodejs import NODE_24, snippet
+from tests.python.helpers.nodejs import NODE_24, section, snippet
 from tests.python.helpers.waiting import until
 from tests.python.helpers.workers import execute
 
 SOURCES = ROOT / "node"
 README = (SOURCES / "README.md").read_text()
 TOOLS = ROOT / "build/npm/node_modules"  # `make npm-package` installs these.
-OLDEST_SCHEMA = "0.30.0"  # A worker can restart before the migration has run.
+OLDEST_SCHEMA = "0.32.0"  # A worker can restart before the migration has run.
 
 IMPORTS = {
     "mjs": 'import { work } from "alkstore"; import { DatabaseSync } from "node:sqlite";',
@@ -65,6 +65,7 @@ for (const number of [0, ...Array(100).keys()]) {
 TYPED = """
 import { Decline, Fail, type Handler, Job, type Options, Snooze, work } from "alkstore";
 import { enqueue, type EnqueueOptions, type Logger, Retry } from "alkstore";
+import { cancel, type Client, enqueueBatch, getStatus, install, type Status } from "alkstore";
 
 const handle: Handler = async (job: Job, signal: AbortSignal) => {
   const numbers: number[] = [job.priority, job.counted_attempt, job.max_attempts, job.timeout_s];
@@ -83,7 +84,22 @@ const later: EnqueueOptions = { run_at: new Date(), unique_key: "a" };
 const id: bigint | null = enqueue(connection, "emails", {}, later);
 // @ts-expect-error
 enqueue(connection, "emails", {}, { delay: 5 });
+const ids: bigint[] = enqueueBatch(connection, "emails", [1, 2], { priority: 1 });
+const status: Status = getStatus(connection, "emails", ids[0]);
+declare const tx: { query(text: string, values?: unknown[]): Promise<unknown> };
+const orm: Client = { postgres: (text, values) => tx.query(text, values) };
+const text: Promise<string | null> = enqueue({ postgres: (a, b) => tx.query(a, b) }, "emails", {});
+const done: Promise<boolean> = cancel({ sqlite: (a, b) => tx.query(a, b) }, "emails", "1");
+// @ts-expect-error
+enqueue(tx, "emails", {});
+install(() => connection).then(() => enqueue(orm, "emails", {}));
 
+work<{ to: string }>("postgresql://localhost/app", "emails", (job) => job.data.to.length, {
+  onError: (error, job) => console.log(error, job?.job_id),
+  onReady: () => {},
+});
+// @ts-expect-error
+work<{ to: string }>("postgresql://localhost/app", "emails", (job) => job.data.from);
 work("postgresql://localhost/app", "emails", handle, options);
 work({ host: "localhost", ssl: true, password: async () => "secret" }, "emails", handle);
 work(() => connection, "emails", handle);
@@ -123,7 +139,8 @@ def tarball(dist: Path) -> Path:
 @pytest.fixture(scope="module")
 def projects(tarball: Path, tmp_path_factory: pytest.TempPathFactory) -> dict[str, Path]:
     """A new project for each engine, set up with the guide's commands."""
-    commands = snippet("Install the package").replace("VERSION", alkstore.__version__).splitlines()
+    [script] = blocks(section("Install the package"), "sh")
+    commands = script.replace("VERSION", alkstore.__version__).splitlines()
     projects = {engine: tmp_path_factory.mktemp(engine) for engine in ("sqlite", "postgres")}
     for engine, folder in projects.items():
         (folder / "package.json").write_text("{}")
