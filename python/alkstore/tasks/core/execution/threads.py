@@ -10,7 +10,7 @@ from typing import Any
 
 from ...._engines.async_bridge import catching
 from ....job import JobHandle
-from ....worker.executors.coroutines import in_task_thread
+from ....worker.executors.thread_calls import in_task_thread
 
 
 async def call_sync(
