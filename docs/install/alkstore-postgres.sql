@@ -8561,14 +8561,14 @@ DECLARE
   is_changed boolean;
   boundary timestamptz;
 BEGIN
-  DELETE FROM @alkstore@._planned_run r
-  WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT @alkstore@._round_up(t) FROM unnest(run_times) t);
+  run_times := ARRAY(SELECT @alkstore@._round_up(t) FROM unnest(run_times) t);
+  DELETE FROM @alkstore@._planned_run r WHERE r.name = _plan.name AND r.run_at > keeps_until AND r.run_at NOT IN (SELECT unnest(run_times));
   is_changed := FOUND;
   INSERT INTO @alkstore@._planned_run AS r (name, run_at, payload)
-  SELECT DISTINCT ON (@alkstore@._round_up(g.run_at)) _plan.name, @alkstore@._round_up(g.run_at), g.payload
+  SELECT DISTINCT ON (g.run_at) _plan.name, g.run_at, g.payload
   FROM ROWS FROM (unnest(run_times), json_array_elements(payloads)) WITH ORDINALITY g (run_at, payload, position)
-  WHERE @alkstore@._round_up(g.run_at) > after
-  ORDER BY @alkstore@._round_up(g.run_at), g.position
+  WHERE g.run_at > after
+  ORDER BY g.run_at, g.position
   ON CONFLICT ON CONSTRAINT _planned_run_pkey DO UPDATE SET payload = excluded.payload
   WHERE r.payload::text IS DISTINCT FROM excluded.payload::text;
   is_changed := is_changed OR FOUND;
