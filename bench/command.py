@@ -1,12 +1,11 @@
 """Tasks per second and CPU time per task of `alkstore worker`, with and without its options.
 
     python -m bench command --engine postgres    # about five minutes for each engine
-    python -m bench command --only causes unprefetched    # the second table
     python -m bench command --against 0.17.0 --only features features-50    # ratios to a release
 
 Each worker is a real process that drains a backlog of tasks and logs to a file.
-Start-up is not measured. A run on both engines rewrites each table of docs/performance.md for which
-it has measured all rows.
+Start-up is not measured. A run of all rows on both engines rewrites its table in
+docs/performance.md.
 """
 
 from __future__ import annotations
@@ -40,7 +39,6 @@ class Case(NamedTuple):
     shared_limit: int = 10  # for all tenants together; each may run two jobs at once
     release: str | None = None  # its package and schema replace those of the checkout
     conn_max_age: int = 0  # Django's setting
-    max_attempts: int | None = None
 
 
 class Result(NamedTuple):
@@ -66,13 +64,6 @@ CASES = {
     "django-persistent": Case(
         "The same with `CONN_MAX_AGE`", DJANGO, 1500, task="__main__.query", conn_max_age=600
     ),
-    "causes": Case("Every task fails with three causes", COMMAND, 700, task="fail_with_causes"),
-    "unprefetched": Case("Not prefetched: `max_attempts=1`", COMMAND, 1000, max_attempts=1),
-}
-COSTLY = ["causes", "unprefetched"]
-TABLES = {  # the rows of each table, by the command in its mark
-    "command": [name for name in CASES if name not in COSTLY],
-    f"command --only {' '.join(COSTLY)}": COSTLY,
 }
 
 
@@ -112,7 +103,6 @@ def measure(database: Database, scale: float, case: Case) -> Result:
     environment = environment_of(case.release) | {
         "BENCH_URL": database.url("command"),
         "BENCH_CONN_MAX_AGE": str(case.conn_max_age),
-        "BENCH_MAX_ATTEMPTS": str(case.max_attempts or ""),
         "BENCH_MARKS": f"{margin} {margin + tasks}",
         "BENCH_SHARED_LIMIT": str(case.shared_limit) if case.tenants else "",
     }
@@ -168,11 +158,10 @@ def against(release: str, database: Database, names: list[str], scale: float, ro
 
 def publish(header: list[str], rows: dict[Case, list[str]], rounds: int, *, to_page: bool) -> None:
     caption = f"Medians and ranges of {rounds} rounds; {report.conditions(installation.PYTHON)}."
-    for mark, names in TABLES.items():
-        if measured := [rows[CASES[name]] for name in names if CASES[name] in rows]:
-            print(text := f"{report.table(header, measured)}\n\n{caption}", end="\n\n")
-            is_complete = len(measured) == len(names)
-            report.publish(mark, text, to_page=to_page and is_complete, page=report.SUMMARY)
+    print(text := f"{report.table(header, rows.values())}\n\n{caption}")
+    report.publish(
+        "command", text, to_page=to_page and len(rows) == len(CASES), page=report.SUMMARY
+    )
 
 
 def main() -> None:

@@ -32,35 +32,6 @@ def email_of(user: dict[str, str]) -> str:
     return user["email"]
 
 
-@app.task(name="fail_with_causes")
-def fail_with_causes(at: float) -> None:
-    count_task()
-    call_layer(3)
-
-
-def call_layer(causes: int) -> None:
-    """Fail as an HTTP client does: each layer wraps the error of the next, five frames deep."""
-    if not causes:
-        raise ConnectionRefusedError("connection refused")
-    try:
-        request(causes - 1)
-    except OSError as error:
-        raise ConnectionError(f"the request failed: {error}") from error
-
-
-# These are separate functions, because a traceback shortens repeated frames.
-def request(causes: int) -> None:
-    send(causes)
-
-
-def send(causes: int) -> None:
-    connect(causes)
-
-
-def connect(causes: int) -> None:
-    call_layer(causes)
-
-
 @app.task(name="wait")
 def wait(at: float) -> None:
     time.sleep(0.005)

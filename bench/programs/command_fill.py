@@ -6,11 +6,8 @@ import sys
 import alkstore
 
 task, jobs, tenants = sys.argv[1], int(sys.argv[2]), int(sys.argv[3])
-options = {"backoff_base_s": 3600}  # no failed task runs again
-if max_attempts := os.environ.get("BENCH_MAX_ATTEMPTS"):
-    options["max_attempts"] = int(max_attempts)
 with alkstore.open(os.environ["BENCH_URL"], synchronous="normal") as store:
-    queue = store.queue("default", **options)
+    queue = store.queue("default", backoff_base_s=3600)  # no failed task runs again
     if tenants:
         queue.set_history(3600)
     queues = [queue.tenant(str(number)) for number in range(tenants)] or [queue]

@@ -1,0 +1,1 @@
+"""A Django project, for the queue that BENCH_QUEUE names."""
