@@ -46,8 +46,9 @@ def test_a_payload_may_have_the_applications_own_keys(app, keys, customer):
     assert run(app, keys)[0] == [(customer, False)]
 
 
-def test_a_task_without_parameters_accepts_any_key(app):
-    app.task(lambda: None, name="tidy")
-    app.store.queue("default").enqueue({"task": "tidy", "payload": 1, "params": [2]})
+@pytest.mark.parametrize(("function", "call"), [(lambda: 0, {}), (lambda a=0: 0, {"args": [1]})])
+def test_a_task_that_has_all_of_its_arguments_accepts_any_key(app, function, call):
+    app.task(function, name="tidy")
+    app.store.queue("default").enqueue({"task": "tidy", "payload": 1, "params": [2], "a": 3} | call)
     assert drain(app) == 1
     assert app.store.queue("default").dead_jobs() == []

@@ -1,6 +1,7 @@
 """A task gets every field that its caller passed, or its job fails with the field's name."""
 
 import dataclasses
+from collections import OrderedDict
 from contextlib import closing
 from datetime import date
 
@@ -191,6 +192,17 @@ def test_an_unknown_field_is_refused(app, annotation, value):
     assert ".secret: Unknown field. Declare it, or set extra='ignore'" in error
 
 
+def test_the_work_for_many_unknown_fields_is_bounded(app):
+    class Counted(BaseModel):
+        def __init__(self, **fields):
+            calls.append(1)
+            super().__init__(**fields)
+
+    calls = []
+    _, error = run_stored(app, Counted, {f"key{n}": n for n in range(500)})
+    assert ("value.key0, " in error, len(calls)) == (True, 1)
+
+
 def test_an_alias_that_is_only_written_cannot_change_the_value(app):
     assert "value.dryRun: Unknown field" in run_stored(app, Camel, {"dryRun": True})[1]
 
@@ -290,6 +302,7 @@ MORE = {"id": 1, "more": {"items": [1, None]}}
     ("annotation", "value"),
     [
         (Keys, MORE),
+        (Keys, OrderedDict(MORE)),
         (list[Keys | Node | None], [MORE, Node(children=[]), None]),
         (Envelope, Envelope({7: MORE})),
         (tuple[Keys, Camel, Allowing], (MORE, Camel(dry_run=True), Allowing(more=2))),

@@ -22,6 +22,8 @@ from .values import DEFAULTS, KEY, SEQUENCES, UNSET, ZONE, Hints, find_zone, par
 
 Place: TypeAlias = tuple[Any, ...]  # the keys and positions that lead to a part of the input
 
+_MAX_TRIED_KEYS = 64  # each try validates the whole object again
+
 
 class Classes:
     """The settings of the classes in an annotation. `nodes` are the dicts of its core schema."""
@@ -94,7 +96,7 @@ class Walk:
                     changes[step] = new
         value = self._with_changes(value, changes, hints)
         if isinstance(value, BaseModel) and isinstance(hints.get(UNSET), list):
-            self._restore_unset(given if type(given) is dict else {}, value, hints, sources)
+            self._restore_unset(given if isinstance(given, dict) else {}, value, hints, sources)
         if self._checks_all and isinstance(value, set | frozenset):
             self._check_set(given, value, place, in_init)
         elif self._checks_all:
@@ -129,7 +131,7 @@ class Walk:
         key = place[-1]
         if type(value) in self._classes.accepting:
             return
-        if type(given) is not dict or not (key in self._reported or in_init):
+        if not isinstance(given, dict) or not (key in self._reported or in_init):
             self.visit(given[key], None, {}, place)  # a validator may have moved it
         elif type(value) is dict and (choices := self._classes.choices(value, key)):
             if not all(choices):
@@ -161,14 +163,14 @@ def hints_at(hints: Any, *steps: str) -> Hints:
 
 
 def _keys(given: Any) -> Collection[Any]:
-    if type(given) is dict:
+    if isinstance(given, dict):
         return given
     return range(len(given)) if type(given) in (list, tuple) else ()
 
 
 def sources_of(given: Any, value: Any, reported: Collection[Any] = ()) -> dict[Any, Any]:
     """Return the key in the input of each of the `parts_of` a value, where it has one."""
-    if type(given) is not dict:
+    if not isinstance(given, dict):
         is_parallel = isinstance(value, SEQUENCES) and len(value) == len(_keys(given))
         return {position: position for position in _keys(given)} if is_parallel else {}
     if isinstance(value, Mapping):
@@ -178,7 +180,8 @@ def sources_of(given: Any, value: Any, reported: Collection[Any] = ()) -> dict[A
         if len(converted) == len(others):
             sources.update(zip(converted, others, strict=True))
         return sources
-    parts, aliases = parts_of(value), _aliases(type(value))
+    kind: Any = type(value)
+    parts, aliases = parts_of(value), _aliases(kind)
     by_name = {key: key for key in given if key in parts and key not in aliases}
     return by_name | {aliases[key]: key for key in given if key in aliases}
 
@@ -199,6 +202,8 @@ def _ignores(value: Any, given: dict[str, Any], key: str) -> bool:
     """True unless the key affects the value, as when a model's `__init__` takes it."""
     if not isinstance(value, BaseModel):
         return is_dataclass(value)
+    if len(given) > len(type(value).model_fields) + _MAX_TRIED_KEYS:
+        return True
     others = {name: item for name, item in given.items() if name != key}
     with suppress(ValueError, TypeError):
         without = type(value).model_validate_json(to_json(others), by_name=True)
