@@ -26,14 +26,14 @@ QUEUES = ("open", "slots", "paced")
 ERASED = "z"  # The clients erase this tenant again and again, while it keeps receiving jobs.
 TENANTS = (None, None, "x", "x", "y", "y", ERASED)
 LIMITS = {
-    "slots": alkstore.Limit(concurrency=2, rate=None, per_s=None),
+    "slots": alkstore.Limit(concurrency=4, rate=None, per_s=None),
     "slots/tenant=": alkstore.Limit(concurrency=1, rate=None, per_s=None),
-    "paced": alkstore.Limit(concurrency=None, rate=4, per_s=1),
+    "paced": alkstore.Limit(concurrency=None, rate=6, per_s=1),
     "paced/tenant=": alkstore.Limit(concurrency=2, rate=3, per_s=1),
 }
-SHARED_LIMITS = {
+SHARED_LIMITS = {  # No looser than those above, so these are the values in force.
     "slots": alkstore.Limit(concurrency=3, rate=None, per_s=None),
-    "paced": alkstore.Limit(concurrency=None, rate=8, per_s=1),
+    "paced": alkstore.Limit(concurrency=None, rate=6, per_s=1),
 }
 BEHAVIOR_WEIGHTS = {"succeed": 60, "continue": 12, "retry": 12, "fail": 8, "snooze": 4}
 TIMEOUT_S, HANG_S = 1, 60  # The time limit of some calls, and the sleep that it must interrupt.

@@ -317,7 +317,7 @@ def check_claims(
                 yield f"jobs {valid} of queue {queue} were claimed at once"
     for (queue, (_, rate, per_s)), seconds in starts.items():
         if rate and per_s:
-            stats[f"seconds at the {kind}rate limit"] += sum(n == rate for n in seconds.values())
+            stats["seconds at the rate limit"] += sum(n == rate for n in seconds.values())
             yield from check_rate(queue, seconds, rate, per_s)
 
 

@@ -435,11 +435,11 @@ def test_a_claim_has_a_slot_until_it_lapses(script: Script, waited_s: int, excee
 
 
 def test_a_claim_beyond_the_rate_is_reported(script: Script) -> None:
-    for id, token in enumerate("abcde", 1):
+    for id, token in enumerate("abcd", 1):
         assert script.findings() == []
-        script.enqueue(token, queue="paced")
+        script.enqueue(token, queue="paced/tenant=x")
         script.complete(id)
-    assert script.findings() == ["5 jobs of queue paced were claimed within 1 s from 100"]
+    assert script.findings() == ["4 jobs of queue paced/tenant=x were claimed within 1 s from 100"]
 
 
 def test_tenants_count_together_toward_a_shared_limit(script: Script) -> None:
