@@ -1,6 +1,6 @@
 -- Doctor's findings about silent workers, and about jobs that wait beside a worker
 BEGIN;
-SELECT plan(10);
+SELECT plan(11);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -58,6 +58,27 @@ SELECT pg_temp.advance(46);
 SELECT pg_temp.expect($$ SELECT severity, subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
   'warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in');
 SELECT pg_temp.verdict('[doctor] a worker that checks in for any queue, or claims a job, is not silent');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.enqueue(queue => 'q', payload => '1') FROM generate_series(1, 2);
+SELECT alkstore.claim(queue => 'q', worker_id => 'w', n => 2);
+SELECT pg_temp.advance(150);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.advance(1);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'w|one process with this ID checks in, but another has stopped sending heartbeats for 2 jobs');
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 2);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 1);
+SELECT alkstore.heartbeat(queue => 'q', job_id => 1, attempt => 1);
+SELECT pg_temp.expect($$ SELECT subject, detail FROM alkstore.doctor WHERE finding = 'silent worker' $$,
+  'w|one process with this ID checks in, but another has stopped sending heartbeats for 1 job');
+SELECT pg_temp.advance(104);
+SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT pg_temp.verdict('[doctor] silent worker: claims that miss a heartbeat while another process checks in with their worker ID');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue(queue => 'q', payload => '1', visibility_timeout_s => 90000);

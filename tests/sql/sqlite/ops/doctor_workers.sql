@@ -56,6 +56,29 @@ UPDATE test_clock SET now = now + 46;
 SELECT severity, subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
 --> warning|w|46 seconds silent: the worker holds 2 jobs, but has stopped checking in
 
+-- [doctor] silent worker: claims that miss a heartbeat while another process checks in with their worker ID
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1'), ('q', '2');
+INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 2);
+UPDATE test_clock SET now = now + 150;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> w|one process with this ID checks in, but another has stopped sending heartbeats for 2 jobs
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 2);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 1);
+INSERT INTO alkstore_heartbeat(queue, job_id, attempt) VALUES ('q', 1, 1);
+SELECT subject, detail FROM alkstore_doctor WHERE finding = 'silent worker';
+--> w|one process with this ID checks in, but another has stopped sending heartbeats for 1 job
+UPDATE test_clock SET now = now + 104;
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
+
 -- [doctor] a worker without check-ins or without claims is not silent
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
 INSERT INTO alkstore_claim(queue, worker_id, n) VALUES ('q', 'w', 1);
