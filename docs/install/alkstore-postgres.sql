@@ -13718,14 +13718,16 @@ WHERE f.place <= 5 GROUP BY f.base, f.total;
 CREATE OR REPLACE VIEW @alkstore@._doctor_workers AS
 WITH clock AS (SELECT @alkstore@._now() AS now),
 claim AS MATERIALIZED (
-  SELECT j.worker_id, j.claimed_at, j.claim_expires_at FROM @alkstore@._job j
+  SELECT j.worker_id, j.claimed_at, j.claim_expires_at, j.visibility_timeout_s / 2 * interval '1 second' AS half_lease
+  FROM @alkstore@._job j
   WHERE NOT j.ready AND j.worker_id IS NOT NULL AND j.attempts > 0  -- not a stand-in (queue/stand_ins.sql)
 ),
 -- seen_at is NULL if the worker has checked out.
 last_check_in AS MATERIALIZED (
   SELECT DISTINCT ON (a.worker_id) a.worker_id, a.seen_at FROM @alkstore@._activity a WHERE a.worker_id > ''
   ORDER BY a.worker_id, a.minute DESC, a.seen_at DESC NULLS LAST
-)
+),
+reported AS MATERIALIZED (SELECT w.worker_id, sum(w.busy) AS busy FROM @alkstore@.workers w GROUP BY w.worker_id)
 -- A claim is a sign of life too, because a worker continues when its check-ins fail.
 SELECT
   'warning' AS severity, 'silent worker' AS finding, c.worker_id AS subject, greatest(l.seen_at, c.claimed_at) AS since,
@@ -13738,7 +13740,22 @@ FROM (
   SELECT c.worker_id, count(*) AS jobs, max(c.claimed_at) AS claimed_at FROM claim c, clock WHERE c.claim_expires_at >= clock.now
   GROUP BY c.worker_id) c
 JOIN last_check_in l ON l.worker_id = c.worker_id, clock
-WHERE l.seen_at IS NOT NULL AND greatest(l.seen_at, c.claimed_at) < clock.now - interval '45 seconds';
+WHERE l.seen_at IS NOT NULL AND greatest(l.seen_at, c.claimed_at) < clock.now - interval '45 seconds'
+UNION ALL
+-- A live process can check in under a dead one's ID. The ID then holds more claims than it reports as busy, and some have missed a
+-- heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
+SELECT
+  'warning', 'silent worker', c.worker_id, NULL,
+  'one process with this ID checks in, but another has stopped sending heartbeats for ' || c.missed
+    || CASE c.missed WHEN 1 THEN ' job' ELSE ' jobs' END,
+  'SELECT * FROM %1$s.jobs WHERE worker_id = %2$s;  -- if that process is dead, run alkstore end-claims'
+FROM (
+  SELECT c.worker_id, count(*) AS held, count(*) FILTER (
+    WHERE c.claim_expires_at > clock.now + interval '45 seconds' AND c.claim_expires_at < clock.now + c.half_lease
+      AND c.claimed_at < clock.now - c.half_lease) AS missed
+  FROM claim c, clock WHERE c.claim_expires_at >= clock.now GROUP BY c.worker_id) c
+JOIN reported r ON r.worker_id = c.worker_id
+WHERE c.missed > 0 AND c.held > r.busy;
 
 -- Doctor's checks of privileges: roles that lack some of the grants that they need, and roles that have too many. In an ACL,
 -- grantee 0 is PUBLIC. ops/doctor.sql explains the columns and the placeholders in remedies.

@@ -8203,8 +8203,8 @@ FROM (
 
 -- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
 --
--- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. The claims are read
--- only if some check-in is overdue.
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. That branch reads the
+-- claims only if some check-in is overdue.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
 SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
@@ -8224,6 +8224,19 @@ FROM (
   GROUP BY 1)
 JOIN (SELECT worker_id, max(seen_at) AS seen_at FROM __alkstore_worker WHERE handlers >= 0 GROUP BY 1) USING (worker_id)
 WHERE since < now - 45
+UNION ALL
+-- A live process can check in under a dead one's ID. The ID then holds more claims than it reports as busy, and some have missed a
+-- heartbeat. The last 45 seconds of a lease are left out, because a graceful shutdown shortens its leases to about that.
+SELECT
+  'warning', 'silent worker', worker_id, NULL,
+  'one process with this ID checks in, but another has stopped sending heartbeats for ' || n || iif(n = 1, ' job', ' jobs'),
+  'SELECT * FROM alkstore_jobs WHERE worker_id = %quoted;  -- if that process is dead, run alkstore end-claims'
+FROM (
+  SELECT
+    worker_id, count(*) AS held,
+    sum(claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2) AS n
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now AND +id > 0 GROUP BY 1) c
+WHERE n > 0 AND held > (SELECT sum(busy) FROM alkstore_workers WHERE worker_id = c.worker_id)
 UNION ALL
 SELECT
   'notice', 'idle consumer', stream, min(since),

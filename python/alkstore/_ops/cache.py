@@ -14,15 +14,14 @@ _TTL_FACTOR = 20
 
 
 class QueryCache(Generic[T]):
-    """Caches a result for 20 times as long as the call took, or `min_ttl_s` if longer.
+    """Caches a result for 20 times as long as the call took.
 
     The query therefore runs about 5% of the time at most, however many requests there are. An
     error is raised in every request that was waiting for the call, and is not cached.
     """
 
-    def __init__(self, read: Callable[[], T], min_ttl_s: float = 0.0) -> None:
+    def __init__(self, read: Callable[[], T]) -> None:
         self._read = read
-        self._min_ttl_s = min_ttl_s
         self._lock = Lock()
         self._result: T
         self._expires_at = 0.0
@@ -42,6 +41,6 @@ class QueryCache(Generic[T]):
                 except Exception as error:
                     self._error, self._failed_at = error, monotonic()
                     raise
-                ttl_s = max(self._min_ttl_s, _TTL_FACTOR * (monotonic() - started_at))
+                ttl_s = _TTL_FACTOR * (monotonic() - started_at)
                 self._expires_at = monotonic() + ttl_s
             return self._result

@@ -13,7 +13,7 @@ from typing import Any
 from .._calls.arguments import is_storable
 from .._calls.chunks import timed_out
 from .._calls.reserved import RESERVED_PREFIX
-from .._engines.inspection import Inspection, check_version, install_command
+from .._engines.inspection import Inspection, check_version
 from .._engines.sqlite.connections import connected
 from .._engines.sqlite.errors import errors_by_code, primary_code
 from .._engines.sqlite.installation import inspect
@@ -194,7 +194,6 @@ class _PostgresViews(Views):
         self._errors_by_code = pg_errors.errors_by_code
         self._schema = schema
         self._prefix = pg.schema_prefix(schema)
-        self.install_command = install_command(schema)
         with pg_errors.errors_by_code():
             # Statements are not prepared, because a pooler may switch between server sessions.
             self.connection = psycopg.connect(**pg.parameters(url), prepare_threshold=None)

@@ -2,10 +2,14 @@
 
 from __future__ import annotations
 
+import hashlib
+from collections.abc import Sequence
+from contextlib import suppress
 from datetime import UTC, datetime, timedelta, tzinfo
 from typing import NamedTuple
 from zoneinfo import ZoneInfo
 
+from .._calls.reserved import ACTION_LOCK_PREFIX
 from .._calls.rows import to_datetime
 from ..errors import AlkstoreError, InvalidOption
 from ..results import Fired
@@ -24,6 +28,7 @@ from .views import NEXT_RUNS, Row, Views
 
 _END_OF_TIME = 253402214400  # 9999-12-31, after which a local time may not be representable
 _LOOK_BACK = timedelta(days=366)  # for the earlier run time that an error suggests
+_MANUAL_RUN_S = 31 * 86400  # how long the last manual run of a schedule is shown
 
 # The states by which schedules can be filtered, as conditions on schedule_status.
 STATES = {"paused": "paused", "skipped": "skipped_runs > 0"}
@@ -68,6 +73,33 @@ def describe_schedules(
             "next_runs": [to_datetime(at).astimezone(zone) for at in times if at < _END_OF_TIME],
         }
     return now, rows
+
+
+def _manual_run_lock(name: str) -> str:
+    digest = hashlib.sha256(name.encode("utf-8", "surrogatepass")).hexdigest()[:32]
+    return f"{ACTION_LOCK_PREFIX}run:{digest}"
+
+
+def manual_runs(views: Views, names: Sequence[str]) -> dict[str, Row]:
+    """Return `at` and `job_id` of each schedule's last manual run, if it has had one."""
+    if not views.can_read("locks"):
+        return {}
+    by_lock = {_manual_run_lock(name): name for name in names}
+    listed = ", ".join(map(views.literal, by_lock)) or "NULL"
+    source = f"alkstore.locks WHERE name IN ({listed})"
+    return {
+        by_lock[row["name"]]: {"at": row["acquired_at"], "job_id": row["owner"]}
+        for row in views._select(("name", "owner", "acquired_at"), source)[1]
+    }
+
+
+def record_manual_run(store: Store, views: Views, fired: Fired) -> None:
+    """Remember a triggered job as the owner of a lock. schedule_status has only scheduled runs."""
+    lock = _manual_run_lock(fired.name)
+    with suppress(AlkstoreError):  # the job is enqueued, and must be reported as such
+        for run in manual_runs(views, [fired.name]).values():
+            store.release_lock(lock, run["job_id"])
+        store.acquire_lock(lock, str(fired.job_id), _MANUAL_RUN_S)
 
 
 def local_time(at: int, zone: str | ZoneInfo | None) -> str:

@@ -112,43 +112,18 @@ def test_control_characters_are_escaped(
 
 
 @pytest.mark.slow
-@pytest.mark.parametrize(
-    ("package", "finding", "remedy"),
-    [
-        ("0.99.0", "old schema", "To upgrade the schema:  alkstore install"),
-        ("0.0.1", "old package", "-- Upgrade the alkstore Python package."),
-    ],
-)
-@pytest.mark.sampled
-def test_a_compatible_version_mismatch_is_a_notice(
-    command: Command,
-    clock: Clock,
-    monkeypatch: pytest.MonkeyPatch,
-    package: str,
-    finding: str,
-    remedy: str,
+def test_an_older_package_is_a_notice(
+    command: Command, clock: Clock, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     clock.hide()
     schema = views.SCHEMA_VERSION
-    monkeypatch.setattr(views, "SCHEMA_VERSION", package)
+    monkeypatch.setattr(views, "SCHEMA_VERSION", "0.0.1")
     assert command("doctor") == (
         0,
         f"""\
-NOTICE  Outdated {finding.removeprefix("old ")}: {min(schema, package)}  [{finding}]
-  the schema is version {schema}, but the package is {package}
-  {remedy}
+NOTICE  Outdated package: 0.0.1  [old package]
+  the schema is version {schema}, but the package is 0.0.1
+  -- Upgrade the alkstore Python package.
 """,
         "",
     )
-
-
-@pytest.mark.slow
-@pytest.mark.parametrize("engine", ["postgres"])
-def test_the_upgrade_remedy_names_a_custom_schema(
-    command: Command, target: str, monkeypatch: pytest.MonkeyPatch
-) -> None:
-    """Without --schema, the command would create a second installation."""
-    alkstore.install(target, schema="my jobs")
-    monkeypatch.setattr(views, "SCHEMA_VERSION", "0.99.0")
-    _, output, _ = command("doctor", "--schema", "my jobs")
-    assert output.endswith(":  alkstore install --schema 'my jobs'\n")

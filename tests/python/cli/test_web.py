@@ -36,7 +36,7 @@ def test_web_prints_a_link_and_exits_on_ctrl_c(
         except OSError as error:
             pytest.skip(f"this machine has no IPv6: {error}")
     alkstore.install(sqlite_path)
-    command = [sys.executable, "-m", "alkstore", "web", "--url", sqlite_path, "--port=0", *options]
+    command = [sys.executable, "-m", "alkstore", "web", sqlite_path, "--port=0", *options]
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as process:
         assert process.stdout is not None
         link = process.stdout.readline()

@@ -130,7 +130,8 @@ def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, 
         commits = bulk.cancel_batch(store, "reports", root)
     else:
         bound = bulk.preview(views, "cancel", JobFilter(), time_limit_s=None).bound
-        commits = bulk.apply(store, views, "cancel", JobFilter(), bound)
+        found_at, job_ids = bulk.decode_bound(bound)
+        commits = bulk.apply_to_found(store, views, "cancel", JobFilter(), job_ids, found_at)
     counts = []
     for count in commits:
         counts.append(count)
@@ -302,9 +303,9 @@ def test_the_pages_of_a_batch_link_to_each_other(engine, target, request, monkey
 def test_the_dashboard_cancels_a_batch(target, views):
     app = client(web.app(target, behind_login=True, write=True))
     page = get(app, "job?id=1")
-    assert "children (3) still run" in get(app, *confirmations(page, "cancel")).text
+    assert "and still run: 3." in get(app, *confirmations(page, "cancel")).text
     question = get(app, *confirmations(page, "cancel-batch"))
-    assert "The job and its remaining children (3) are deleted permanently" in question.text
+    assert "deletes 5 jobs. The job and its remaining children (3) are deleted" in question.text
     assert confirm(app, question).said == "Cancelled 5 jobs in the batch of job 1."
     assert listed(views) == [3]
 
@@ -332,7 +333,7 @@ def test_cancel_deletes_a_batch_after_a_question(command, views, monkeypatch):
     assert command("cancel", "reports", "1", "--batch") == (
         0,
         "cancelled job 1 in queue reports; children cancelled: 4\n",
-        "Permanently delete job 1 and its 3 remaining children, including any nested batches? "
+        "Permanently delete job 1 and its 4 remaining children, including any nested batches? "
         "[y/N] ",
     )
     assert listed(views) == [3]

@@ -5,7 +5,6 @@ import json
 import psycopg
 import pytest
 
-from alkstore._ops import cache
 from alkstore._ops.monitoring import task_stats
 from alkstore._ops.monitoring.task_stats import find_slowdown
 from alkstore.web.charts import backlog_chart, duration_chart
@@ -13,8 +12,6 @@ from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.commands import objects
 from tests.python.helpers.dashboard import (
     dashboard,
-    get,
-    post,
     seen,
 )
 from tests.python.helpers.html import Page
@@ -154,14 +151,12 @@ def test_the_overview_names_only_clear_slowdowns(target, report, clock):
 
 @on_sqlite
 @pytest.mark.usefixtures("slowed")
-def test_a_comparison_that_timed_out_is_repeated_after_a_minute(target, monkeypatch):
-    app = dashboard(target)
-    for now, limit_s, text in ((1, -1, "timed out"), (60, None, "timed out"), (61, None, "resize")):
-        monkeypatch.setattr(cache, "monotonic", lambda now=now: now)
+def test_the_overview_says_that_a_comparison_timed_out(target, monkeypatch):
+    for limit_s, text in ((-1, "timed out"), (None, "resize")):
         monkeypatch.setattr(task_stats, "_TIMEOUT_S", limit_s)
-        page = get(app, "")
+        page = seen(target, "/")
         assert (text in page.text, "queue?queue=q" in page.links) == (True, True)
-        assert post(app, "sweep?queue=q").status_code == 303
+        assert "No problems" not in page.text
 
 
 @pytest.mark.parametrize("engine", ["postgres"], indirect=True)

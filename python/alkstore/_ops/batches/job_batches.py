@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections.abc import Sequence
 
+from ..jobs.dead_jobs import retrying
 from ..views import Row, Views, is_in_queue
 
 BATCH_COUNTS = ("total", "remaining", "succeeded", "dead", "cancelled")
@@ -20,6 +21,12 @@ _OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancel
 def has_batches(views: Views) -> bool:
     """False through a router, and for a role that was granted the other views by hand."""
     return not views.is_router and views.can_read("child_jobs")
+
+
+def has_children(views: Views) -> bool:
+    """True if any job is a child that was not acked."""
+    sql = "SELECT 1 FROM alkstore.child_jobs LIMIT 1"
+    return has_batches(views) and bool([*retrying(views.rows)(sql, ())])
 
 
 def scan_parents(

@@ -24,7 +24,7 @@ from ...errors import InvalidOption
 from ...outbox import Outbox
 from ...queue import Queue
 from ...store import Store
-from ..batches.job_batches import has_batches, parents_among
+from ..batches.job_batches import has_children, parents_among
 from ..views import COUNTS, IS_RETRYING, Views
 from .dead_jobs import in_range, retrying, scan
 from .job_filter import JobFilter, error_criteria
@@ -54,7 +54,6 @@ _DIGITS = 21  # of a 64-bit integer, with its sign and a separator
 _ROUTER_CHECK_JOBS = 100_000
 _LIVE_JOBS = "alkstore.jobs WHERE state <> 'dead'"
 _DEAD_JOBS = "alkstore.dead_jobs WHERE true"
-_ANY_CHILD = "SELECT 1 FROM alkstore.child_jobs LIMIT 1"
 
 _CHUNK = 1000  # IDs
 _ID_BYTES = array("q").itemsize
@@ -80,7 +79,7 @@ class _Changed(Exception):
 
 
 def preview(views: Views, action: str, filter: JobFilter, *, time_limit_s: float | None) -> Preview:
-    """Count the matching jobs to which the action applies. Pass the `bound` to `apply`."""
+    """Count the matching jobs to which the action applies. `decode_bound` returns them."""
     return preview_of(views, action, matching_ids(views, action, filter, time_limit_s))
 
 
@@ -99,16 +98,10 @@ def preview_of(views: Views, action: str, job_ids: Iterable[int]) -> Preview:
     return Preview(len(found), is_complete, _encode(views.now(), in_order(action, found)))
 
 
-def apply(store: Store, views: Views, action: str, filter: JobFilter, bound: str) -> Iterator[int]:
-    """Act on the jobs of a preview that still match. Yields a count after each commit."""
-    found_at, job_ids = decode_bound(bound)
-    return apply_to_found(store, views, action, filter, job_ids, found_at)
-
-
 def apply_to(
     store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
 ) -> Iterator[int]:
-    """Act on the given jobs, skipping those to which it does not apply. Yields as `apply` does."""
+    """Act on the given jobs, where it applies. Yields a count after each commit."""
     _check_action(action)
     return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx, timing))
 
@@ -117,7 +110,7 @@ def apply_in(
     tx: Transaction, store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
 ) -> list[int]:
     """Act on the given jobs in the caller's transaction. Returns the IDs that it changed."""
-    parts = _chunks(sorted(jobs), chunks.BATCH_SIZE)
+    parts = chunks_of(sorted(jobs), chunks.BATCH_SIZE)
     return [job_id for part in parts for job_id in _change(store, action, part, tx, timing)]
 
 
@@ -166,7 +159,7 @@ def dead_ids(views: Views, filter: JobFilter, last_error: str) -> Iterator[int]:
         yield from (job_id for (job_id,) in scan(views, retrying(views.rows), sql, last_error))
         return
     criteria = {has_error: last_error or None}
-    for chunk in _chunks(matching_ids(views, "revive", filter), chunks.BATCH_SIZE):
+    for chunk in chunks_of(matching_ids(views, "revive", filter), chunks.BATCH_SIZE):
         yield from (job_id for _, job_id in _select(views, _DEAD_JOBS, chunk, criteria))
 
 
@@ -193,7 +186,7 @@ def apply_to_found(
     matching = partial(_still_matching, views, action, filter, timing, found_at)
     if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
-        parts = _chunks(job_ids, _ROUTER_CHECK_JOBS)
+        parts = chunks_of(job_ids, _ROUTER_CHECK_JOBS)
         newest_first = action == "cancel"  # see in_order
         jobs = (job for part in parts for job in sorted(matching(part), reverse=newest_first))
         return apply_to(store, action, jobs, timing)
@@ -210,7 +203,7 @@ def apply_to_found(
 
     if action == "revive":
         return _in_batches(store, _parents_last(views, job_ids, int), change)
-    if action == "cancel" and _has_children(views):
+    if action == "cancel" and has_children(views):
         # A parent is cancelled before its children, in a transaction of its own. If the children
         # went first, the parent could start. A transaction that held the parent and then waited for
         # a child could deadlock with that child's ack, which locks them in the opposite order.
@@ -221,14 +214,14 @@ def apply_to_found(
 
 
 def revive(store: Store, views: Views, jobs: Iterable[Job]) -> Iterator[int]:
-    """Revive the given jobs, children before their parents. Yields as `apply` does."""
+    """Revive the given jobs, children before their parents. Yields as `apply_to` does."""
     return apply_to(store, "revive", _parents_last(views, jobs, itemgetter(1)))
 
 
 def cancel(store: Store, views: Views, jobs: Iterable[Job]) -> Iterator[int]:
-    """Cancel the given jobs singly, in the order of `apply_to_found`. Yields as `apply` does."""
+    """Cancel the given jobs singly, in the order of `apply_to_found`. Yields counts likewise."""
     jobs = list(jobs)
-    parents = _parents(views, (job_id for _, job_id in jobs)) if _has_children(views) else set()
+    parents = _parents(views, (job_id for _, job_id in jobs)) if has_children(views) else set()
     for job in sorted(jobs, key=lambda job: (0, job[1]) if job[1] in parents else (1, -job[1])):
         yield from apply_to(store, "cancel", [job])
 
@@ -245,20 +238,16 @@ def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:
     return chunks.in_steps(calls, execute, lambda n: calls.cancel_batch(queue, job_id, n))
 
 
-def _has_children(views: Views) -> bool:
-    return has_batches(views) and bool([*retrying(views.rows)(_ANY_CHILD, ())])
-
-
 def _parents_last(views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) -> Iterator[T]:
     """Move the parents to the end, because a revived parent waits only for live children.
 
     The newest parent comes first, as a nested parent has a higher ID than its own parent.
     """
-    if not _has_children(views):
+    if not has_children(views):
         yield from jobs
         return
     parents: list[T] = []
-    for chunk in _chunks(jobs, _CHUNK):
+    for chunk in chunks_of(jobs, _CHUNK):
         parent_ids = _parents(views, map(id_of, chunk))
         parents += (job for job in chunk if id_of(job) in parent_ids)
         yield from (job for job in chunk if id_of(job) not in parent_ids)
@@ -266,7 +255,7 @@ def _parents_last(views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) ->
 
 
 def _parents(views: Views, job_ids: Iterable[int]) -> set[int]:
-    parts = _chunks(job_ids, _CHUNK)
+    parts = chunks_of(job_ids, _CHUNK)
     return {job_id for part in parts for job_id in parents_among(views, part)}
 
 
@@ -315,7 +304,7 @@ def _select(
     return sorted(retrying(views.rows)(sql, [*given.values()]))
 
 
-def _chunks(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def chunks_of(items: Iterable[T], size: int) -> Iterator[list[T]]:
     remaining = iter(items)
     return iter(lambda: [*islice(remaining, size)], [])
 

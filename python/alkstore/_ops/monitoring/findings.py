@@ -38,7 +38,6 @@ TITLES = {
     "no worker": "No worker",
     "notify queue": "NOTIFY queue filling up",
     "old package": "Outdated package",
-    "old schema": "Outdated schema",
     "old snapshot": "Old snapshot blocking vacuum",
     "open to everybody": "Privileges granted to PUBLIC",
     "orphaned keys": "Serial keys of missing jobs",
@@ -225,8 +224,6 @@ def _for_schema(finding: Row, shell: _Shell) -> _Commands:
             return [("Restore a backup, or continue with empty tables", install)]
         case "missing objects":
             return [("To recreate them", shell.command("install"))]
-        case "old schema":
-            return [("To upgrade the schema", shell.command("install"))]
     return []
 
 

@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
+from typing import NamedTuple
 
 from ..text.formatting import format_duration
 from ..views import Row, StepTimeout, Views
@@ -134,39 +135,43 @@ def find_failures(spans: Mapping[str, Row]) -> Row | None:
     return {"runs": hour["runs"], "failures": failures, "rate": hour["failure_rate"]}
 
 
-def read_clear_slowdowns(views: Views) -> list[Row] | None:
-    """Return the tasks that are clearly slower now, worst first, or None after a timeout.
+class TaskProblems(NamedTuple):
+    """What the Tasks page marks, worst first."""
 
-    The overview reports these as a problem, so they need more evidence than `find_slowdown`.
-    """
-    if not views.can_read("task_stats"):
-        return []
-    columns = ("runs", "took_avg_ms", "took_p50_ms")
-    # "(other)" and "(unknown)" are changing mixtures of tasks.
-    sql = f"""
-        SELECT queue, task, span, {", ".join(columns)} FROM alkstore.task_stats
-        WHERE span <> 'week' AND (span = 'hour' OR runs >= {_RELIABLE_RUNS["p50"]})
-          AND task NOT IN ('(other)', '(unknown)')"""
-    tasks = defaultdict[tuple[str, str], dict[str, Row]](dict)
+    failing: list[Row]
+    slower: list[Row]  # clearly, which needs more evidence than `find_slowdown`
+    maybe_slower: int
+
+
+def read_task_problems(views: Views) -> TaskProblems | None:
+    """Return the problems that the overview reports, or None after a timeout."""
     try:
         with views.search_step(_TIMEOUT_S):
-            for queue, task, span, *numbers in views.rows(sql, ()):
-                # The p95 is left out, because a few slow runs are enough to raise it.
-                row = dict(zip(columns, numbers, strict=True), took_p95_ms=None)
-                tasks[queue, task][span] = row
+            tasks = _read(views, "span <> 'week'") if views.can_read("task_stats") else []
     except StepTimeout:
         return None
-    found: list[Row] = [
-        {"queue": queue, "task": task, "runs": spans[slower["span"]]["runs"], "slower": slower}
-        for (queue, task), spans in tasks.items()
-        if (slower := _find_clear_slowdown(spans))
-    ]
-    return sort_tasks(found, "slower")
+    failing, slower, maybe_slower = [], [], 0
+    for spans in tasks:
+        row = next(iter(spans.values()))
+        if failures := find_failures(spans):
+            failing.append(row | {"failing": failures})
+        # "(other)" and "(unknown)" are changing mixtures of tasks.
+        if row["task"] not in ("(other)", "(unknown)") and (found := _find_clear_slowdown(spans)):
+            slower.append(spans[found["span"]] | {"slower": found})
+        elif find_slowdown(spans):
+            maybe_slower += 1
+    failing.sort(key=lambda row: -row["failing"]["failures"])
+    return TaskProblems(failing, sort_tasks(slower, "slower"), maybe_slower)
 
 
 def _find_clear_slowdown(spans: Mapping[str, Row]) -> Row | None:
     # An hour with few runs can show a recovery, but not a slowdown.
-    reliable = {span: row for span, row in spans.items() if row["runs"] >= _RELIABLE_RUNS["p50"]}
+    # The p95 is left out, because a few slow runs are enough to raise it.
+    reliable = {
+        span: row | {"took_p95_ms": None}
+        for span, row in spans.items()
+        if row["runs"] >= _RELIABLE_RUNS["p50"]
+    }
     if (slower := find_slowdown(reliable)) is None:
         return None
     usual = reliable.get("baseline") or reliable["day"]

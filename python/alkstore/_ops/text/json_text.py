@@ -15,6 +15,14 @@ _SHORT_ESCAPES = dict(zip('"/\b\f\n\r\t', '"/bfnrt', strict=True))
 _FIRST_KEY = re.compile(r'\s*\{\s*(?=")')
 _NEXT_KEY = re.compile(r'\s*,\s*(?=")')
 _COLON = re.compile(r"\s*:\s*")
+# The JSON for which each piece of a call's punctuation can stand.
+_KWARGS = r'\s*,\s*"kwargs"\s*:\s*\{\s*"?'
+_CALL_SYNTAX = {
+    "(": rf'"\s*,\s*"args"\s*:\s*\[(?:\]{_KWARGS})?|"{_KWARGS}|"(?=\s*\}})',
+    ", ": rf'\s*,\s*"?|\]{_KWARGS}',
+    "=": r'"\s*:\s*',
+    ")": r"\s*[\]}]",
+}
 _decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
 
 
@@ -46,6 +54,20 @@ def json_pattern(text: str, *, ignore_case: bool = False) -> str:
         cases = letter_cases(character) if ignore_case else [character]
         groups.append("|".join(spelling for case in cases for spelling in _spellings(case)))
     return "".join(f"(?:{group})" for group in groups)
+
+
+def call_pattern(text: str) -> str:
+    """Return a regular expression for a task's payload, from a part of its call as lists show it.
+
+    For example, `send(1, to="a")` is stored as {"task":"send","args":[1],"kwargs":{"to":"a"}}.
+    It ignores letter case, and applies to the JSON as it is stored.
+    """
+    parts = re.findall(r", |.", text, re.DOTALL)
+    literal = (f"{re.escape(part)}|{json_pattern(part, ignore_case=True)}" for part in parts)
+    return "".join(
+        f"(?:{pattern}|{_CALL_SYNTAX[part]})" if part in _CALL_SYNTAX else f"(?:{pattern})"
+        for part, pattern in zip(parts, literal, strict=True)
+    )
 
 
 def letter_cases(character: str) -> list[str]:

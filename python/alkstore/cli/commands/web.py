@@ -7,7 +7,7 @@ import re
 from collections.abc import Iterable
 
 from ...errors import Unavailable
-from ..arguments import Subparsers, add_command, add_url, open_views, resolve_target
+from ..arguments import Subparsers, add_command, add_target, open_views, resolve_target
 from ..errors import UsageError
 
 _LOOPBACK = ("127.0.0.1", "localhost")
@@ -20,7 +20,7 @@ def register(commands: Subparsers) -> None:
         "web",
         _web,
         "serve the web dashboard",
-        ["alkstore web", "alkstore web --write --port 8761"],
+        ["alkstore web app.db", "alkstore web --write --port 8761"],
         grant="viewer",
         details="Open the login link that the command prints. By default, the dashboard is "
         "read-only and accepts connections only from this machine.",
@@ -58,7 +58,7 @@ def register(commands: Subparsers) -> None:
         metavar="URL",
         help="the dashboard's address on a reverse proxy, such as https://example.org/jobs/",
     )
-    add_url(command)
+    add_target(command)
 
 
 def _parse_port(text: str) -> int:

@@ -1,17 +1,26 @@
 // Refreshes a live page every five seconds, and says so when it cannot.
 const REFRESH_MS = 5000;
-const SLOW_MS = 10000;
+const SLOW_MS = 4000;
 const TIMEOUT_MS = 60000;
 const main = document.querySelector("main");
-let refreshedAt = new Date();
 let isRefreshing = false;
 
 function showStale(reason) {
-  const time = refreshedAt.toISOString().slice(11, 19);
+  const age = main.dataset.readAt ? ` Its data is from ${main.dataset.readAt}.` : "";
   const sentence = reason.charAt(0).toUpperCase() + reason.slice(1);
-  const text = reason && `This page is out of date. It was last refreshed at ${time} UTC. ${sentence}`;
+  const text = reason && `This page is out of date.${age} ${sentence}`;
   const notice = document.getElementById("refresh-error");
   if (notice.textContent !== text) notice.textContent = text;
+}
+
+// A refresh moves rows, so a click could hit another job. It is skipped while the pointer is on them.
+function showUnlessPointedAt(page) {
+  const isHeld = !!main.querySelector(":is(.jobs, article, table:has(button, .button)):hover");
+  document.getElementById("refresh-held").textContent = isHeld ? "Refreshing waits while the pointer is on a list." : "";
+  if (isHeld) return;
+  morph(main, page.querySelector("main"));
+  document.title = page.title;
+  document.dispatchEvent(new Event("refreshed"));
 }
 
 async function fetchAndShow() {
@@ -20,18 +29,13 @@ async function fetchAndShow() {
   });
   if (response.redirected) return location.reload(); // the session expired, so show the login page
   const page = new DOMParser().parseFromString(await response.text(), "text/html");
-  const fresh = page.querySelector("main");
-  if (!response.ok || !fresh) {
+  if (!response.ok || !page.querySelector("main")) {
     const message = (page.getElementById("error-message") ?? page.body).textContent.trim();
     throw new Error(message.slice(0, 300) || `The server answers with status ${response.status}.`);
   }
   if (document.getElementById("error-message")) return location.reload(); // the outage is over
-  morph(main, fresh);
-  document.title = page.title;
-  document.querySelector("[data-until-refresh]")?.remove();
-  refreshedAt = new Date();
   showStale("");
-  document.dispatchEvent(new Event("refreshed"));
+  showUnlessPointedAt(page);
 }
 
 async function refresh() {

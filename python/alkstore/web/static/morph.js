@@ -1,6 +1,8 @@
 // Updates a part of the page in place, so that the focus, selected text, typed text, ticked boxes
 // and open sections survive a refresh. A node is reused for one with the same tag, class and data-key.
 
+const USER_ATTRIBUTES = ["open", "tabindex"]; // set by the user, or to keep the user's focus
+
 function keyOf(node) {
   return JSON.stringify([node.nodeName, node.getAttribute?.("class"), node.dataset?.key]);
 }
@@ -19,7 +21,7 @@ function morph(node, fresh) {
 function morphAttributes(node, fresh) {
   for (const name of new Set([...node.getAttributeNames(), ...fresh.getAttributeNames()])) {
     const value = fresh.getAttribute(name);
-    if (name === "open" || value === node.getAttribute(name)) continue;
+    if (USER_ATTRIBUTES.includes(name) || value === node.getAttribute(name)) continue;
     if (value === null) node.removeAttribute(name);
     else node.setAttribute(name, value);
   }
