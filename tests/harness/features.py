@@ -149,7 +149,9 @@ def data_preserved(target: str | Path, schema: str = "alkstore") -> Iterator[Non
             # The upgrade from 0.1.0 computes due_at again.
             kept = (name for name, *_ in columns if name != "due_at" or db.since("0.2.0"))
             names = ", ".join(f'CAST("{name}" AS text)' for name in kept)
-            before[table] = names, set(db.rows(f"SELECT {names} FROM {table}"))
+            # Before 0.33.0, a queue with only a shared limit had a row without values.
+            where = "coalesce(concurrency, rate) > 0" if table.endswith("_queue_limit") else "true"
+            before[table] = names, set(db.rows(f"SELECT {names} FROM {table} WHERE {where}"))
     yield
     with closing(_Database(target, schema)) as db:
         tables = db.tables()
