@@ -7659,7 +7659,8 @@ settings AS (
   FROM (
     SELECT *, 0 AS shared FROM alkstore_limits
     UNION ALL
-    SELECT substr(queue, 19), concurrency, rate, iif(rate IS NULL, NULL, per_s), 1 FROM __alkstore_queue_limit WHERE queue GLOB '__alkstore_shared_*')
+    SELECT substr(queue, 19), concurrency, rate, iif(rate IS NULL, NULL, per_s), 1
+    FROM __alkstore_queue_limit WHERE queue GLOB '__alkstore_shared_*')
   WINDOW w AS (PARTITION BY queue))
 SELECT u.queue, l.concurrency, l.rate, l.per_s, l.shared
 FROM (SELECT *, substr(queue, 1, instr(queue || '/tenant=', '/tenant=') - 1) AS base FROM alkstore_limit_usage) u
@@ -8017,6 +8018,7 @@ FROM (
     'to serve tenants, a Worker needs tenants=True, and alkstore work needs --tenants' AS tenants_hint
   FROM behind b LEFT JOIN __alkstore_queue_limit l ON l.queue = CASE
     WHEN shared THEN '__alkstore_shared_' || b.queue
+    WHEN '__alkstore_plain_' || b.queue IN (SELECT queue FROM __alkstore_queue_limit) THEN '__alkstore_plain_' || b.queue
     WHEN b.queue IN (SELECT queue FROM alkstore_limits) THEN b.queue
     ELSE base || '/tenant='
   END) behind

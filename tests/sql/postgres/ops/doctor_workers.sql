@@ -1,6 +1,6 @@
 -- Doctor's findings about silent workers, and about jobs that wait beside a worker
 BEGIN;
-SELECT plan(11);
+SELECT plan(12);
 \ir ../clock.sql
 \ir ../_effects.sql
 \ir ../_steps.sql
@@ -149,6 +149,15 @@ SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor W
   'warning|falls behind|5 minutes behind: 1 job is ready to run');
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE remedy LIKE '%a worker is idle%' $$, '1');
 SELECT pg_temp.verdict('[doctor] falls behind: a notice after a minute beside an idle worker');
+
+SELECT pg_temp.fresh();
+SELECT alkstore.set_limit('q', concurrency => 1), alkstore.set_shared_limit('q', rate => 99);
+SELECT alkstore.enqueue_batch('q/tenant=a', '[1, 2]', visibility_timeout_s => 90000);
+SELECT alkstore.claim('q/tenant=a', 'w');
+SELECT pg_temp.advance(301);
+SELECT pg_temp.expect($$ SELECT detail FROM alkstore.doctor WHERE subject = 'q' $$,
+  '5 minutes held by its limit of 1 at once: 1 job is ready to run');
+SELECT pg_temp.verdict('[doctor] held by limit: of two limits, the one that holds the jobs is named');
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue(queue => 'r', payload => '1', visibility_timeout_s => 90000);

@@ -153,6 +153,15 @@ SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
 SELECT count(*) FROM alkstore_doctor WHERE remedy LIKE '%a worker is idle%';
 --> 1
 
+-- [doctor] held by limit: of two limits, the one that holds the jobs is named
+INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
+INSERT INTO alkstore_set_shared_limit(queue, rate) VALUES ('q', 99);
+INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q/tenant=a', '1', 90000), ('q/tenant=a', '2', 90000);
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q/tenant=a', 'w');
+UPDATE test_clock SET now = now + 301;
+SELECT detail FROM alkstore_doctor WHERE subject = 'q';
+--> 5 minutes held by its limit of 1 at once: 1 job is ready to run
+
 -- [doctor] falls behind: a notice after 45 seconds if all handlers are busy, which names the longest-running job
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('r', '1', 90000);
 INSERT INTO alkstore_claim(queue, worker_id) VALUES ('r', 'w');
