@@ -48,7 +48,7 @@ def test_signatures_are_those_that_users_see(reference):
     for text in [
         "cancel(job_id: int, *, tx: Tx = None) -> bool",
         "claim_one(worker_id: str, *, tx: Tx = None) -> JobHandle | None",
-        "lock(name: str, ttl_s: Duration) -> AbstractContextManager[Lock]",
+        "lock(name: str, ttl_s: Duration, *, wait_s: Duration = 0) -> AbstractContextManager[Lock]",
         "transaction() -> AbstractContextManager[Transaction]",
         "    serial_key: str = None,\n) -> int | None",
         "with `await`: [`AsyncQueue.enqueue`](#queueenqueue)",
