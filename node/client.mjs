@@ -48,7 +48,7 @@ export function callOn(client, call) {
 }
 
 /** @param {any} client Many libraries have a method `query`, each with its own arguments and result. */
-const isPg = (client) => typeof client?.query === "function" && ("escapeIdentifier" in client || "idleCount" in client);
+const isPg = (client) => typeof client?.query === "function" && ("connectionParameters" in client || "idleCount" in client);
 
 /** @type {<T>(steps: Steps<T>, db: SqliteConnection) => T} */
 function runSync(steps, db) {
