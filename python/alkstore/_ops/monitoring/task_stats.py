@@ -167,7 +167,7 @@ def read_task_problems(views: Views) -> TaskProblems | None:
 def _find_clear_slowdown(spans: Mapping[str, Row]) -> Row | None:
     # An hour with few runs can show a recovery, but not a slowdown.
     # The p95 is left out, because a few slow runs are enough to raise it.
-    reliable = {
+    reliable: dict[str, Row] = {
         span: row | {"took_p95_ms": None}
         for span, row in spans.items()
         if row["runs"] >= _RELIABLE_RUNS["p50"]
