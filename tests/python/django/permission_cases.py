@@ -136,7 +136,7 @@ def only_an_operator_ends_claims():
         browser = login(f"claims_{codename}", codename)
         assert ("action=end-claims" in browser.get("/jobs/workers").text) == (status == 303)
         question = browser.get("/jobs/confirm?action=end-claims&worker=gone").text
-        form = dict(re.findall(r'name="(job|once)" value="(.*?)"', question))
+        form = dict(re.findall(r'name="(claims|once)" value="(.*?)"', question))
         answer = browser.post("/jobs/end-claims?worker=gone", form, headers=SAME_ORIGIN)
         assert answer.status_code == status
         assert bool(store.queue("claimed").claim_one("next")) == (status == 303)

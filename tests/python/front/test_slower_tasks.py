@@ -28,4 +28,4 @@ def test_the_overview_opens_if_a_shard_is_too_slow_to_compare_tasks(pg_url, monk
     with psycopg.connect(shards_of(pg_url)[1]) as connection:
         # This locks only the view. LOCK would include its table, which doctor also reads.
         connection.execute("ALTER VIEW alkstore.task_stats SET (security_barrier)")
-        assert "The check for slower tasks timed out." in seen(pg_url, "/").text
+        assert "The check for failing and slower tasks timed out." in seen(pg_url, "/").text
