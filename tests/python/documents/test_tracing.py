@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 import os
+import re
 import subprocess
 import sys
 from collections.abc import Iterator
@@ -27,6 +28,9 @@ from tests.python.documents.guides import loaded, read
 pytestmark = pytest.mark.slow
 
 PAGE = read("guides/tracing", "python")
+if sentry_sdk.VERSION.startswith("2."):
+    [BODY] = re.findall(r"`(return sentry_sdk\..+)`", PAGE)
+    PAGE = re.sub(r"(def start_trace.+\n)(    .+\n)+", rf"\1    {BODY}\n", PAGE)
 
 
 @pytest.fixture
