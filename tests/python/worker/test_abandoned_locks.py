@@ -122,7 +122,9 @@ def test_a_lock_that_is_acquired_after_the_timeout_counts(local, gate, caplog, i
     assert_stalls(Running(local, {"q": handler}, timeout_s=0.05), caplog)
 
 
-def test_the_thread_of_a_timed_out_coroutine_counts(local, gate, caplog, impatient, limit_after_lock):
+def test_the_thread_of_a_timed_out_coroutine_counts(
+    local, gate, caplog, impatient, limit_after_lock
+):
     async def handler(job):
         await asyncio.shield(in_thread(locking(local, gate))(job))
 

@@ -153,7 +153,7 @@ def test_a_refused_repair_changes_nothing(version):
     version(two)[1].using(tenant=1).schedule(1, HOURLY, 1, "long")
     _, old = version()
     old.schedule(2, HOURLY, 2)
-    before, (app, new) = old.get_schedules(), version(two, queue="emails")
+    before, (_, new) = old.get_schedules(), version(two, queue="emails")
     for task, arguments, error, text in [
         (new, {}, InvalidPayload, "cannot repair schedule 'report/2'"),
         (new, {"convert": lambda it: None}, InvalidPayload, "prepare"),
