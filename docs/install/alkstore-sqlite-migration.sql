@@ -6188,7 +6188,9 @@ FROM (
   SELECT
     worker_id, count(*) AS held,
     sum(claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2) AS n
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now AND +id > 0 GROUP BY 1) c
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+  WHERE (SELECT max(seen_at) FROM __alkstore_worker) >= now - 30 AND ready = 0 AND claim_expires_at >= now AND +id > 0
+  GROUP BY 1) c
 WHERE n > 0 AND held > (SELECT sum(busy) FROM alkstore_workers WHERE worker_id = c.worker_id)
 UNION ALL
 SELECT

@@ -8205,8 +8205,8 @@ FROM (
 
 -- The findings about workers and stream consumers that make no progress, for ../doctor.sql.
 --
--- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. That branch reads the
--- claims only if some check-in is overdue.
+-- For `silent worker`, a claim is a sign of life too, because a worker continues when its check-ins fail. The first branch reads the
+-- claims only if some check-in is overdue, and the second only if one is recent.
 CREATE VIEW IF NOT EXISTS __alkstore_doctor_clients(severity, finding, subject, since, detail, remedy) AS
 SELECT
   'critical', 'stuck worker', worker_id, NULL, 'the worker is running, but cannot start jobs',
@@ -8237,7 +8237,9 @@ FROM (
   SELECT
     worker_id, count(*) AS held,
     sum(claim_expires_at - now BETWEEN 46 AND visibility_timeout_s / 2 - 1 AND now - claimed_at > visibility_timeout_s / 2) AS n
-  FROM __alkstore_clock CROSS JOIN __alkstore_job_2 WHERE ready = 0 AND claim_expires_at >= now AND +id > 0 GROUP BY 1) c
+  FROM __alkstore_clock CROSS JOIN __alkstore_job_2
+  WHERE (SELECT max(seen_at) FROM __alkstore_worker) >= now - 30 AND ready = 0 AND claim_expires_at >= now AND +id > 0
+  GROUP BY 1) c
 WHERE n > 0 AND held > (SELECT sum(busy) FROM alkstore_workers WHERE worker_id = c.worker_id)
 UNION ALL
 SELECT
