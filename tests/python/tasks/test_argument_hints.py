@@ -1,6 +1,7 @@
 """A task's arguments keep their named time zones, and a model's unset fields stay unset."""
 
 import dataclasses
+import json
 from collections import OrderedDict, deque
 from datetime import UTC, datetime, time, timedelta, timezone
 from typing import Annotated, NamedTuple
@@ -110,7 +111,8 @@ def test_unset_fields_keep_the_callers_values_and_stay_unset(app):
 
 def test_the_payload_has_complete_arguments_beside_the_hints(app):
     task, _ = declare(app, Visit)
-    hints = {"at": {"$zone": "Europe/Berlin"}, "$unset": ["remind"], "$defaults": {"remind": True}}
+    hints = {"at": {"$zone": "Europe/Berlin"}, "$unset": ["remind"]}
+    hints["$defaults"] = {"remind": 1573839795}  # stored, so no release may compute another
     assert task.get_job(task.enqueue(Visit(startsAt=NINE))).payload == {
         "task": "task",
         "args": [{"startsAt": "2027-03-22T09:00:00+01:00", "remind": True}],
@@ -135,6 +137,20 @@ def test_a_corrected_field_counts_as_set(app):
         {"change": {}},
         {"change": {"newsletter": False}, "first": {"at": NINE.replace(hour=10)}},
     ]
+
+
+def test_a_field_that_was_corrected_in_the_whole_text_counts_as_set(app):
+    class Price(BaseModel):
+        currency: str = "USD"
+        rates: dict[str, int] = {"b": 1, "a": 2}
+
+    task, received = declare(app, Price)
+    job_id = task.enqueue(Price())
+    text = json.dumps(task.get_job(job_id).payload, sort_keys=True)
+    app.store.queue("default").set_payload(job_id, json.loads(text.replace("USD", "EUR")))
+    drain(app)
+    assert received[0].model_dump(exclude_unset=True) == {"currency": "EUR"}
+    assert text.count("USD") == 1  # so removing a private value from the arguments leaves no copy
 
 
 @pytest.mark.parametrize(

@@ -5,9 +5,11 @@ import threading
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress
 from dataclasses import dataclass
+from datetime import date
 from enum import Enum
 
 import pytest
+from pydantic import HttpUrl
 
 from alkstore import InvalidName, InvalidOption, InvalidPayload
 from alkstore.tasks import current_job
@@ -77,6 +79,22 @@ def test_calls_without_a_value_are_not_duplicates_but_run_in_order(app, blank):
     charge.enqueue_batch([charge.prepare(blank)] * 2)
     drain(app)
     assert (indexed, charged) == ([blank] * 2, [blank] * 3)
+
+
+@pytest.mark.parametrize("template", ["{order.id}", "{day:%Y-%m}", "{event[id]}"])
+def test_a_field_of_an_omitted_argument_gives_no_key(app, template):
+    @app.task(unique_key=template, serial_key=template)
+    def note(order: Order | None = None, day: date | None = None, event: dict | None = None): ...
+
+    assert [note.get_job(note.enqueue()).serial_key for _ in range(2)] == ["None"] * 2
+
+
+def test_a_conversion_accepts_any_value(app):
+    @app.task(unique_key="crawl {url!s} {language!s}")
+    def crawl(url: HttpUrl, language: str | None = None): ...
+
+    job_ids = [crawl.enqueue(HttpUrl(f"https://example.com/{page}")) for page in "aba"]
+    assert [*map(bool, job_ids)] == [True, True, False]
 
 
 def test_a_declared_period_applies(engine_app, clock):

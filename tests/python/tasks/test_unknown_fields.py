@@ -4,6 +4,7 @@ import dataclasses
 from collections import OrderedDict
 from contextlib import closing
 from datetime import date
+from uuid import UUID, uuid4
 
 import pydantic
 import pytest
@@ -242,6 +243,73 @@ def test_a_field_that_was_never_set_can_be_removed(app, base, alias, extra):
     assert received == [{7: [After(id=1)]}]
     for job_id in refused:
         assert f"value.*.0.{key}: Unknown field" in task.get_status(job_id).error
+
+
+def run_in_another_version(app, before, value, after):
+    """Enqueue a value with one annotation, and run it with another."""
+    with closing(App(":memory:")) as other:
+        old, _ = declare(other, before)
+        payload = old.get_job(old.enqueue(value)).payload
+    task, received = declare(app, after)
+    job_id = app.store.queue("default").enqueue(payload)
+    drain(app)
+    return received, task.get_status(job_id).error
+
+
+class Settings(BaseModel):
+    token: UUID = Field(default_factory=uuid4)
+    dry_run: bool = False
+    skip: set[int] = Field(default_factory=set)
+
+
+class Mutable(Model):
+    tags: list[str] = ["new"]
+    headers: dict[str, str] = Field(default_factory=lambda: {"accept": "*"})
+    settings: Settings = Field(default_factory=Settings)
+
+
+def test_mutable_defaults_can_be_removed(app):
+    assert run_in_another_version(app, Mutable, Mutable(id=1), Model) == ([Model(id=1)], None)
+
+
+@pytest.mark.parametrize(
+    ("field", "change"),
+    [
+        ("tags", lambda tags: tags.append("urgent")),
+        ("tags", list.clear),
+        ("headers", lambda headers: headers.update(cookie="private")),
+        ("settings", lambda settings: setattr(settings, "dry_run", True)),
+        ("settings", lambda settings: settings.skip.add(7)),
+    ],
+)
+def test_a_default_that_was_changed_in_place_is_not_dropped(app, field, change):
+    value = Mutable(id=1)
+    change(getattr(value, field))
+    received, error = run_in_another_version(app, Mutable, value, Model)
+    assert received == []
+    assert f"value.{field}: Unknown field" in error
+
+
+class Refund(Model):
+    reason: str = "returned"
+
+
+@pytest.mark.parametrize("other", [None, list[Model], list[Refund]])  # reuse makes references
+def test_a_new_member_of_a_union_does_not_run_as_an_old_one(app, other):
+    before = Model | Refund | other
+    received, error = run_in_another_version(app, before, Refund(id=1), Model)
+    assert received == []
+    assert "value.reason: Unknown field" in error
+
+
+def test_a_member_of_a_union_can_lose_an_unset_field(app):
+    received, _ = run_in_another_version(app, Node | Refund, Refund(id=1), Node | Model)
+    assert received == [Model(id=1)]
+
+
+def test_a_class_that_allows_extra_fields_keeps_an_unset_one(app):
+    [value], _ = run_in_another_version(app, Refund, Refund(id=1), Allowing)
+    assert value.model_extra == {"id": 1, "reason": "returned"}
 
 
 def test_a_field_can_be_removed_if_the_hints_have_only_its_name(app):

@@ -6,19 +6,22 @@ that any other class has dropped. The value shows which class pydantic chose for
 
 from __future__ import annotations
 
+import json
 from collections import deque
-from collections.abc import Collection, Iterable, Mapping
+from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping
 from contextlib import suppress
 from dataclasses import is_dataclass
 from datetime import datetime, time
 from functools import lru_cache
+from itertools import permutations
 from typing import Any, TypeAlias
+from zlib import crc32
 
 from pydantic import AliasChoices, BaseModel, RootModel
 from pydantic_core import to_json
 
 from ...errors import InvalidPayload
-from .values import DEFAULTS, KEY, SEQUENCES, UNSET, ZONE, Hints, find_zone, parts_of, step_of
+from .values import DEFAULTS, KEY, NOT, SEQUENCES, UNSET, ZONE, Hints, find_zone, parts_of, step_of
 
 Place: TypeAlias = tuple[Any, ...]  # the keys and positions that lead to a part of the input
 
@@ -26,14 +29,27 @@ _MAX_TRIED_KEYS = 64  # each try validates the whole object again
 
 
 class Classes:
-    """The settings of the classes in an annotation. `nodes` are the dicts of its core schema."""
+    """The settings of the classes in an annotation, from its core schema."""
 
-    def __init__(self, nodes: Iterable[dict[str, Any]]) -> None:
+    def __init__(self, schema: object) -> None:
         self.with_init: set[type] = set()
         self.accepting: set[type] = set()  # their `extra` is "ignore" or "allow"
         self.typed_dicts: list[tuple[set[str], bool]] = []  # the keys, and whether it sets `extra`
+        self.rivals: dict[type, set[str]] = {}  # the other models in a union without discriminator
+        self.has_decimal = False
+        names: list[object] = []
+        nodes = [*_nodes(schema, set())]
         for node in nodes:
-            if (kind := node.get("type")) in ("model", "dataclass", "typed-dict"):
+            names += node.get("name"), node.get("validation_alias")
+            if isinstance(fields := node.get("fields"), dict):
+                names += fields
+            if (kind := node.get("type")) == "decimal":
+                self.has_decimal = True
+            elif kind == "union":
+                models = {_model_in(each, nodes) for each in node.get("choices", ())} - {None}
+                for model, other in permutations(models, 2):
+                    self.rivals.setdefault(model, set()).add(other.__name__)
+            elif kind in ("model", "dataclass", "typed-dict"):
                 extra = node.get("config", {}).get("extra_fields_behavior")
                 if kind == "typed-dict":
                     self.typed_dicts.append((set(node["fields"]), extra is not None))
@@ -41,11 +57,31 @@ class Classes:
                     self.accepting.add(node["cls"])
                 if node.get("custom_init"):
                     self.with_init.add(node["cls"])
+        # An error may quote the names and aliases of fields, but no other key.
+        self.names = {name for name in names if isinstance(name, str)}
 
     def choices(self, declared: Collection[Any], key: Any) -> list[bool]:
         """For each TypedDict that can have these keys and lacks `key`: whether it sets `extra`."""
         fitting = (each for each in self.typed_dicts if each[0].issuperset(declared))
         return [sets_extra for names, sets_extra in fitting if key not in names]
+
+
+def _nodes(schema: object, seen: set[int]) -> Iterator[dict[str, Any]]:
+    """Yield the dicts of a core schema, at any depth."""
+    if isinstance(schema, dict | list | tuple) and id(schema) not in seen:
+        seen.add(id(schema))  # a field's default can be any value, even one that contains itself
+        if isinstance(schema, dict):
+            yield schema
+        for each in schema.values() if isinstance(schema, dict) else schema:
+            yield from _nodes(each, seen)
+
+
+def _model_in(choice: object, nodes: list[dict[str, Any]]) -> Any:
+    """Return the outermost model in a choice of a union, or None. `nodes` resolve a reference."""
+    if isinstance(choice, dict) and (ref := choice.get("schema_ref")):
+        choice = [node for node in nodes if node.get("ref") == ref]
+    models = (node for node in _nodes(choice, set()) if node.get("type") == "model")
+    return next(models, {}).get("cls")
 
 
 class Walk:
@@ -110,14 +146,20 @@ class Walk:
     ) -> None:
         """Mark the unset fields that nobody has edited, and take removed ones out of the input."""
         names = {sources.get(name, name): name for name in map(str, hints[UNSET])}
-        stored = {key: given[key] for key in names if key in given}
+        keys = names | hints_at(hints, DEFAULTS)
+        stored = {key: _checksum(given[key]) for key in keys if key in given}
+        kind = type(model)
         if self._adds_defaults and stored:
-            hints[DEFAULTS] = stored
-        defaults = hints_at(hints, DEFAULTS) or stored
-        edited = {key for key in defaults if key in given and given[key] != defaults[key]}
+            hints[DEFAULTS] = {key: stored[key] for key in stored if _is_default(model, names[key])}
+            if rivals := self._classes.rivals.get(kind):
+                hints[NOT] = sorted(rivals)
+        defaults = hints_at(hints, DEFAULTS) if DEFAULTS in hints else stored
+        edited = {key for key in defaults if key in stored and stored[key] != defaults[key]}
         model.model_fields_set.difference_update(names[key] for key in names.keys() - edited)
-        for key in defaults.keys() - edited - {*sources.values()}:
-            given.pop(key, None)
+        is_rival = isinstance(hints.get(NOT), list) and kind.__name__ in hints[NOT]
+        if not is_rival and kind not in self._classes.accepting:
+            for key in defaults.keys() - edited - {*sources.values()}:
+                given.pop(key, None)
 
     def _check_set(self, given: Any, value: Iterable[Any], place: Place, in_init: bool) -> None:
         """A set has lost its order, so compare each input with the class that reads most of it."""
@@ -160,6 +202,25 @@ def hints_at(hints: Any, *steps: str) -> Hints:
     for step in steps:
         hints = hints.get(step) if isinstance(hints, dict) else None
     return hints if isinstance(hints, dict) else {}
+
+
+def _checksum(encoded: Any) -> int:
+    """Unlike a copy, this stays the same when an operator replaces a text in the whole payload."""
+    is_nested = encoded and isinstance(encoded, dict | list)
+    text = json.dumps(encoded, sort_keys=True, default=str) if is_nested else ascii(encoded)
+    return crc32(text.encode())
+
+
+def _is_default(model: BaseModel, name: str) -> bool:
+    """False if an unset field was changed in place, as by `order.tags.append(tag)`."""
+    value, field = getattr(model, name, None), type(model).__pydantic_fields__.get(name)
+    if field is None or isinstance(value, Hashable):
+        return True
+    if field.default_factory in (list, dict, set):  # get_default() would inspect it, which is slow
+        return not value
+    if isinstance(value, BaseModel) and not value.model_fields_set:  # it may have a random default
+        return all(_is_default(value, each) for each in type(value).__pydantic_fields__)
+    return bool(value == field.get_default(call_default_factory=True, validated_data=vars(model)))
 
 
 def _keys(given: Any) -> Collection[Any]:

@@ -24,6 +24,7 @@ Keys: TypeAlias = tuple[tuple[str, str], ...]  # the options and keys of one cal
 # The text of another value may be the same for different values, or differ between processes.
 _KeyPart = str | Number | UUID | date | time | PurePath | None
 _MAX_KEY_BYTES = 255
+_FORMATTER = Formatter()
 
 
 def check_templates(task: str, options: Mapping[str, Any], signature: Signature) -> dict[str, str]:
@@ -35,8 +36,8 @@ def check_templates(task: str, options: Mapping[str, Any], signature: Signature)
     }
     for option, template in templates.items():
         try:
-            for _, field, _, _ in Formatter().parse(template):
-                if field is not None and re.split(r"[.[]", field)[0] not in signature.parameters:
+            for _, field, _, _ in _FORMATTER.parse(template):
+                if field is not None and _parameter(field) not in signature.parameters:
                     raise ValueError(f"{{{field}}} must start with the name of a parameter")
         except ValueError as error:
             raise InvalidOption(
@@ -65,36 +66,47 @@ def format_keys(
     """Return the keys of a call. Raises InvalidPayload."""
     keys = []
     for option, template in templates.items():
-        formatter = _KeyFormatter()
         try:
             call = signature.bind(*args, **kwargs)
             call.apply_defaults()
-            key = formatter.vformat(template, (), call.arguments)
+            key, has_blank = _format(template, call.arguments)
         except (AttributeError, LookupError, TypeError, ValueError) as error:
             raise InvalidPayload(
                 f"invalid_payload: task {task!r} cannot compute {option}={template!r} from its "
                 f"arguments: {type(error).__name__}: {error}"
             ) from None
         # Calls that omit an optional ID are not duplicates. Running them in order loses nothing.
-        if option == "serial_key" or not formatter.has_blank:
+        if option == "serial_key" or not has_blank:
             keys.append((option, _shortened(key)))
     return tuple(keys)
 
 
-class _KeyFormatter(Formatter):
-    has_blank = False
-
-    def get_field(self, field_name: str, args: Sequence[Any], kwargs: Mapping[str, Any]) -> Any:
-        value, parameter = super().get_field(field_name, args, kwargs)
+def _format(template: str, arguments: Mapping[str, Any]) -> tuple[str, bool]:
+    """Return the key, and whether one of its fields is None or empty."""
+    key, has_blank = "", False
+    for text, field, spec, conversion in _FORMATTER.parse(template):
+        key += text
+        if field is None:
+            continue
+        is_omitted = arguments[_parameter(field)] is None
+        value = None if is_omitted else _FORMATTER.get_field(field, (), arguments)[0]
         if isinstance(value, Enum):  # a caller may also pass the member's value
             value = value.value
-        if not isinstance(value, _KeyPart):
+        if conversion:
+            value = _FORMATTER.convert_field(value, conversion)
+        elif not isinstance(value, _KeyPart):
             raise TypeError(
-                f"{{{field_name}}} is a {type(value).__name__}, so name one of its fields that is "
-                "a string or a number"
+                f"{{{field}}} is a {type(value).__name__}, so name one of its fields that is a "
+                f"string or a number, or write {{{field}!s}} if its text identifies it"
             )
-        self.has_blank = self.has_blank or value in (None, "")
-        return value, parameter
+        elif value in (None, ""):
+            has_blank, spec = True, ""
+        key += format(value, spec or "")
+    return key, has_blank
+
+
+def _parameter(field: str) -> str:
+    return re.split(r"[.[]", field)[0]
 
 
 def _shortened(key: str) -> str:
