@@ -18,7 +18,15 @@ async def await_in_new_context(handler: Callable[[Any], Any], job: object) -> An
         return await handler(job)
 
 
-def _new_context() -> AbstractContextManager[object]:
-    flask = sys.modules["flask"]
+def active_context() -> object:
+    """Return the contents of `g`, whose identity is that of the active context, or None."""
+    flask: Any = sys.modules.get("flask")
     is_active = getattr(flask, "has_app_context", bool)()  # another thread may be importing it
-    return flask.current_app.app_context() if is_active else nullcontext()
+    return vars(flask.g) if is_active else None
+
+
+def _new_context() -> AbstractContextManager[object]:
+    if active_context() is None:
+        return nullcontext()
+    context: AbstractContextManager[object] = sys.modules["flask"].current_app.app_context()
+    return context

@@ -144,3 +144,34 @@ def test_a_task_that_outlives_its_block_keeps_the_lock_or_learns_of_the_loss(sto
     [outcome] = asyncio.run(main())
     assert isinstance(outcome, LockLost) if engine == "sqlite" else outcome is None
     assert is_free(store)
+
+
+def test_a_task_that_outlives_a_committed_block_renews_its_lock(store, url):
+    async def main():
+        taken = asyncio.Event()
+
+        async def outlive():
+            async with awaited.lock("l", 3) as lock:
+                taken.set()
+                await asyncio.sleep(3.2)  # longer than the lock lasts without a renewal
+                return lock.held, await asyncio.to_thread(is_free, store)
+
+        async with alkstore.open_async(url) as awaited:
+            async with awaited.transaction():
+                task = asyncio.create_task(outlive())
+                await taken.wait()
+            return await task
+
+    assert asyncio.run(main()) == (True, False)
+    assert is_free(store)
+
+
+@on_postgres
+def test_the_locks_of_a_transaction_keep_no_connections(store):
+    count = "SELECT count(*) FROM pg_stat_activity WHERE datname = current_database()"
+    with store.transaction() as tx:
+        for n in range(20):
+            with store.lock(f"account {n}", 600):
+                pass
+        [(connections,)] = tx.connection.execute(count)
+    assert connections < 10  # a closed one can take a moment to disappear

@@ -5,8 +5,9 @@ from contextlib import closing, nullcontext
 
 import flask
 import pytest
+from flask_sqlalchemy import SQLAlchemy
 
-from alkstore.tasks import App
+from alkstore.tasks import App, current_job
 from alkstore.testing import adrain, drain
 from tests.python.helpers.tiers import on_sqlite
 
@@ -51,3 +52,25 @@ def test_a_job_has_no_context_without_an_active_application(target):
         app.task(name="look")(lambda: seen.append(flask.has_app_context())).enqueue()
         drain(app)
     assert seen == [False]
+
+
+@on_sqlite
+@pytest.mark.parametrize("activation", ["pushed", "lifespan"])
+def test_an_inline_job_stays_in_the_transaction_of_its_callers_session(target, activation):
+    web, app, seen = flask.Flask("shop"), App(target, inline=True), []
+    web.config["SQLALCHEMY_DATABASE_URI"] = f"sqlite:///{target}"
+    db = SQLAlchemy(web)
+    if activation == "lifespan":
+        app.lifespan(web.app_context)
+
+    @app.task(name="look", max_attempts=1)
+    def look() -> None:
+        seen.append((current_job().set_progress(1), db.session() is callers))
+
+    with closing(app), web.app_context():
+        callers = db.session()
+        look.using(tx=db.session).enqueue()
+        db.session.commit()
+        db.engine.dispose()
+        assert drain(app) == 0
+    assert seen == [(True, activation == "pushed")]

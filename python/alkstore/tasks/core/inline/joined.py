@@ -38,6 +38,8 @@ class _JoinedEngine:
     def __init__(self, store: Store, tx: Any, caller: Caller) -> None:
         self.has_ended = False
         self._store, self._caller = store, caller
+        if hasattr(tx, "session_factory") and not _is_async(tx):
+            tx = tx()  # in a job's own Flask context, a scoped_session is another session
         own = tx._transaction if isinstance(tx, AsyncTransaction) else tx
         self._connection = own.connection if isinstance(own, Transaction) else own
 
