@@ -68,7 +68,7 @@ def test_start_at_aligns_the_boundaries_of_a_schedule(store: Store, clock: Clock
 
     assert starts(after(90)) == after(90)
     assert starts(after(-90)) == after(30)
-    assert starts(after(30) + timedelta(microseconds=999_999)) == after(30)
+    assert starts(after(29) + timedelta(microseconds=1)) == after(30)
     clock.advance(30)
     assert [fired.boundary for fired in store.fire_schedules()] == [after(30)]
     assert store.schedule("s", "@every 1m", "q", 1, start_at=after(-30)) == after(90)
