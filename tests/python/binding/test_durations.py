@@ -34,8 +34,8 @@ def claimed(store):
     return store.queue("claims").claim_one("w")
 
 
-def hold(store, **ttl_s):
-    with store.lock("block", **ttl_s):
+def hold(store, ttl_s=60, wait_s=0):
+    with store.lock("block", ttl_s, wait_s=wait_s):
         pass
 
 

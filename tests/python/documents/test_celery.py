@@ -27,6 +27,7 @@ COMMANDS = [code for code in EQUIVALENTS if code.startswith("alkstore ")]
 NAMES = {
     "app": App,
     "task": Task,
+    "store": alkstore.Store,
     "job": alkstore.JobHandle,
     "current_job": current_job,
     "App": App,
