@@ -118,7 +118,9 @@ def install(server: Server) -> None:
     with zipfile.ZipFile(next(CACHE.glob(f"pgmq-{PGMQ}-*.whl"))) as wheel:
         pgmq = wheel.read("pgmq/sql/pgmq.sql").decode()
     pgmq += "; SELECT pgmq.create('q'), pgmq.create('none')"
-    for database, sql in {"alkstore": installer("postgres"), "pgmq": pgmq}.items():
+    # A database's very first enqueue also records its origin, which later sessions only check.
+    alkstore = installer("postgres") + "; SELECT alkstore._skip_lost_numbers()"
+    for database, sql in {"alkstore": alkstore, "pgmq": pgmq}.items():
         server.psql(f"CREATE DATABASE {database}")
         server.psql(sql, database=database)
 
