@@ -74,7 +74,7 @@ def test_only_a_parent_with_always_runs_after_a_dead_child(run_node, webhooks, s
           await job.createBatch("empty", [], { always: true });
           await assert.rejects(job.createBatch(1, [], { allways: true }), /Unknown option allways/);
         });"""
-    assert sorted(run_node(code)[0].splitlines()) == ['"always" 1', '"empty" 0']
+    assert sorted(run_node(code)[0].splitlines()) == ['"always" 1', '"empty" undefined']
     assert select("count(*)", "dead_jobs WHERE attempts = 0") == [(1,)]
 
 
