@@ -9,11 +9,11 @@
 
 It installs the peers into build/peers and starts a PostgreSQL server (PG=18 selects a version).
 For Celery, it also starts a Redis server, which must be installed (on Debian: redis-tools).
-The contestants take turns at each exercise: ten rounds for throughput, seven for the other figures
-that docs/performance.md discusses, and three for the rest. If a rival is close, it and alkstore
-then continue for as long as there is time. The results are saved after every round. A run with all
-peers completes those seven and ten rounds even if time runs out, and also writes its results into
-docs/performance.md and bench/README.md. So does `--only dicts`, which has tables of its own.
+The contestants take turns at each exercise: ten rounds for throughput, seven for the other main
+figures, and three for the rest. If a rival is close, it and alkstore then continue for as long as
+there is time. The results are saved after every round. A run with all peers completes those seven
+and ten rounds even if time runs out, and also writes its results into bench/README.md. So does
+`--only dicts`, which has tables of its own.
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
@@ -44,7 +44,7 @@ ROUNDS_OF_ALL = 3
 HEADLINE_ROUNDS = 7  # three samples of a second cannot support a published ratio
 THROUGHPUT_ROUNDS = 10  # the README quotes it, and single ratios vary from 0.6 to 1.5
 STEADY = {MEMORY, CLAIMED}  # these hardly vary, so they need no further rounds
-DISCUSSED = {*HEADLINES, *DICTS, RETRIES} - STEADY  # on the performance page
+MAIN_FIGURES = {*HEADLINES, *DICTS, RETRIES} - STEADY
 
 
 class Comparison:
@@ -128,7 +128,7 @@ class Comparison:
     def _required_rounds(self, exercise: Exercise) -> int:
         if exercise is Contestant.throughput:
             return THROUGHPUT_ROUNDS
-        return HEADLINE_ROUNDS if self._metrics[exercise] & DISCUSSED else ROUNDS_OF_ALL
+        return HEADLINE_ROUNDS if self._metrics[exercise] & MAIN_FIGURES else ROUNDS_OF_ALL
 
     def _entrants(self, exercise: Exercise, number: int) -> list[Contestant]:
         measured = [
@@ -151,18 +151,15 @@ class Comparison:
             texts.append(self._publish_groups(engines, to_page))
         if Contestant.dicts in self._exercises:
             texts.append(self._publish_dicts(engines, to_page))
-        return "\n".join(texts)
+        return "\n\n".join(texts)
 
     def _failures(self) -> list[str]:
         items = "\n".join(f"- {note}" for note in self._notes)
         return ["These measurements failed:", items] if items else []
 
     def _publish_dicts(self, engines: dict[str, Results], to_page: bool) -> str:
-        summary, mark = page.dicts_summary(engines), "compare --only dicts"
         text = "\n\n".join([page.dicts_markdown(engines, self._versions), *self._failures()])
-        report.publish(mark, summary, to_page=to_page, page=report.SUMMARY)
-        report.publish(mark, text, to_page=to_page, page=report.DETAILS)
-        report.save("compare-only-dicts.md", text := f"{summary}\n\n{text}\n")
+        report.publish("compare --only dicts", text, to_page=to_page, page=report.DETAILS)
         return text
 
     def _publish_groups(self, engines: dict[str, Results], to_page: bool) -> str:
@@ -170,10 +167,7 @@ class Comparison:
         if self._sql_section:
             parts += ["## Bulk enqueue in SQL", self._sql_section]
         text = "\n\n".join(parts)
-        summary = page.summary(engines)
-        report.publish("compare", summary, to_page=to_page, page=report.SUMMARY)
         report.publish("compare", text, to_page=to_page)
-        report.save("compare.md", text := f"{summary}\n\n{text}\n")
         report.save("performance.svg", picture := chart(engines))
         if to_page:
             report.DETAILS.with_name("performance.svg").write_text(picture)

@@ -2,12 +2,12 @@
 
     python -m bench everyday                            # 70 minutes; part of `make compare`
     python -m bench everyday steady fan-out --rounds 1  # only these sections
-    python -m bench everyday --publish                  # write the saved results into the pages
+    python -m bench everyday --publish                  # write the saved results into the page
     python -m bench everyday --quick                    # a smoke test, which saves no section
 
 It installs the peers into build/peers, and needs Linux and an idle machine. Each section's latest
 results are saved in build/bench after every round. A run of all sections on both engines also
-rewrites its parts of docs/performance.md and bench/README.md.
+rewrites its part of bench/README.md.
 """
 
 from __future__ import annotations
@@ -213,8 +213,8 @@ def details(tables: Sequence[Table]) -> str:
 
 
 def publish(tables: Sequence[Table], *, to_page: bool) -> None:
-    report.publish("everyday", summary(tables), to_page=to_page, page=report.SUMMARY)
-    report.publish("everyday", details(tables), to_page=to_page, page=report.DETAILS)
+    text = f"{summary(tables)}\n\n{details(tables)}"
+    report.publish("everyday", text, to_page=to_page, page=report.DETAILS)
 
 
 def file_name(section: str, engine: str) -> str:

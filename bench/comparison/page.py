@@ -6,16 +6,7 @@ import inspect
 
 import alkstore
 from bench.comparison.installation import conditions
-from bench.comparison.metrics import (
-    CLAIMED,
-    DICTS,
-    DJANGO,
-    GROUPS,
-    HEADLINES,
-    RANKED,
-    Metric,
-    Results,
-)
+from bench.comparison.metrics import CLAIMED, DICTS, DJANGO, GROUPS, RANKED, Metric, Results
 from bench.comparison.rivals import Rounds, advantages, best_rivals, our_rounds
 from bench.harness.report import RELEASE, short, table
 from bench.harness.rounds import Figures, ratio
@@ -27,15 +18,6 @@ CELLS = (
 )
 
 
-def summary(engines: dict[str, Results]) -> str:
-    """Return the main ratios, which `markdown` leaves out."""
-    tables = (
-        f"## On {title}\n\n{ratio_table(ratio_rows(results, HEADLINES))}"
-        for title, results in engines.items()
-    )
-    return "\n\n".join([f"{conditions()}, {RELEASE}.", *tables])
-
-
 def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     parts = [
         f"{conditions()}, {RELEASE}.\n{CELLS}",
@@ -44,7 +26,7 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     for title, results in engines.items():
         peers = list({peer: None for by_peer in results.values() for peer in by_peer})
         parts.append(f"## On {title}")
-        if rows := ratio_rows(results, [metric for metric in RANKED if metric not in HEADLINES]):
+        if rows := ratio_rows(results, RANKED):
             parts.append(ratio_table(rows))
         for group in GROUPS:
             if metrics := [metric for metric in group if metric in results]:
@@ -54,21 +36,13 @@ def markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     return "\n\n".join(parts)
 
 
-def dicts_summary(engines: dict[str, Results]) -> str:
-    rows = [
-        [f"{title}: {measurement}", *cells]
-        for title, results in engines.items()
-        for measurement, *cells in ratio_rows(results, DICTS)
-    ]
-    return f"{ratio_table(rows)}\n\n{conditions()}, {RELEASE}."
-
-
 def dicts_markdown(engines: dict[str, Results], versions: dict[str, str]) -> str:
     parts = [f"{conditions()}.\n{CELLS}"]
     for title, results in engines.items():
         if metrics := [metric for metric in DICTS if metric in results]:
             peers = list(results[metrics[0]])
             parts += [f"On {title}:", figures_table(results, metrics, peers, versions)]
+            parts.append(ratio_table(ratio_rows(results, metrics)))
     return "\n\n".join(parts)
 
 

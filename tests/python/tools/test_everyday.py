@@ -111,9 +111,8 @@ def test_separately_measured_sections_are_published_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     empty = report.BEGIN.format("everyday") + report.END
-    for page in ("SUMMARY", "DETAILS"):
-        (tmp_path / page).write_text(empty)
-        monkeypatch.setattr(report, page, tmp_path / page)
+    monkeypatch.setattr(report, "DETAILS", tmp_path / "page")
+    report.DETAILS.write_text(empty)
     sections = {name: everyday.Section(name, None, ("SQLite",)) for name in ("first", "second")}
     values = {TASKS: {metrics.LATE: 0}, HUEY: {metrics.LATE: 5}}
     monkeypatch.setattr(report, "RESULTS", tmp_path)
@@ -131,9 +130,9 @@ def test_separately_measured_sections_are_published_together(
     with pytest.raises(SystemExit, match=r"No saved results for first on SQLite\."):
         run("--publish")
     run("first", "--rounds", "1")
-    assert report.SUMMARY.read_text() == report.DETAILS.read_text() == empty
+    assert report.DETAILS.read_text() == empty
     run("--publish")
-    assert report.SUMMARY.read_text().splitlines()[3:5] == [
+    assert report.DETAILS.read_text().splitlines()[3:5] == [
         "| first | late jobs, % | 0 | huey: 5 | - | 1 |",
         "| second | late jobs, % | 0 | huey: 5 | - | 7 |",
     ]
