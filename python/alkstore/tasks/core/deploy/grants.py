@@ -12,7 +12,6 @@ from ....errors import Unavailable, is_missing_privilege
 from ....store import Store
 from .settings import Change, QueueSettings, literal
 
-READ_SCHEDULES = ("schedules", "schedule_details", "schedule_status", "_now")
 NO_SCHEDULER = "turn the scheduler off (--no-scheduler)"
 
 

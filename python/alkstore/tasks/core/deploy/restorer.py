@@ -60,7 +60,7 @@ class Restorer:
         self._checks = 0
 
     def run(self, done: StopToken) -> None:
-        while not done.wait(_CHECK_S) and self._startup.has_lease:
+        while not done.wait(_CHECK_S):
             try:
                 self.check()
             except StoreClosed:
@@ -135,7 +135,7 @@ class Restorer:
 
     def _schedule_repairs(self) -> _Repairs:
         startup = self._startup
-        if not startup.stores_schedules:
+        if not startup.runs_scheduler:
             return {}
         stored = startup.stored_schedules()[1]
         if not self._roster.decides_schedules():
@@ -144,7 +144,7 @@ class Restorer:
         repairs: _Repairs = {
             name: partial(self._remove, name)
             for name in startup.undeclared(stored)
-            if self._roster.is_announced(name, ADDED) and startup.role.may("unschedule")
+            if self._roster.is_announced(name, ADDED)
         }
         enqueued = {(it.task, it.queue) for each in stored.values() if (it := each.declaration)}
         for name, task in startup.schedules.items():

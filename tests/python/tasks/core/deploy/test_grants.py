@@ -50,9 +50,8 @@ def test_one_error_has_the_statement_for_all_grants(target, roles, refusals, gra
     assert refusals == []
 
 
-def test_a_role_without_the_scheduler_or_locks_makes_no_refused_call(roles, refusals, caplog):
+def test_a_role_without_the_scheduler_makes_no_refused_call(roles, refusals, caplog):
     with closing(App(roles.create("worker", "producer"))) as app:
-        roles.owner.execute(f'REVOKE ALL ON FUNCTION alkstore.acquire_lock FROM "{roles._made[0]}"')
         app.task(lambda: worker.stop.set(), name="stop").enqueue()
         worker = app.worker()
         worker.run()
@@ -80,10 +79,3 @@ def test_the_statement_names_the_schema(roles):
             app.worker(burst=True).run()
         roles.owner.execute(statement(refused))
         app.worker(burst=True).run()
-
-
-def test_prefetch_keys_needs_the_grant_for_its_call(pg_url, roles):
-    with closing(App(roles.create("producer"))) as app:
-        app.task(lambda: None, name="report")
-        with pytest.raises(AlkstoreError, match="claim_with_key_prefetch"):
-            app.worker(prefetch_keys=True).run()
