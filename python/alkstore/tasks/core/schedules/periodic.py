@@ -20,14 +20,7 @@ from .planning import FEWEST_KEYED_RUNS, FEWEST_RUNS, is_ahead_of_clock, schedul
 from .schedule_rows import Declaration as Declaration
 from .schedule_rows import PeriodicTask, StoredSchedule
 from .schedule_rows import stored_schedules as stored_schedules
-from .upkeep import (
-    PlanningScheduler,
-    Upkeep,
-    extend,
-    optional_transaction,
-    restart,
-    unless_forbidden,
-)
+from .upkeep import PlanningScheduler, Upkeep, extend, optional_transaction, restart
 
 log = logging.getLogger("alkstore")
 
@@ -60,12 +53,7 @@ def register(
         InvalidName: A schedule that does not belong to `owner` has the name that a task needs.
         InvalidOption: An option of a task is out of range.
     """
-    try:
-        stored = stored_schedules(store, payload_prefix=DECLARATION_START)[1]
-    except Exception as error:
-        if tasks or not is_missing_privilege(error):
-            raise
-        return  # an application without periodic tasks does not need a scheduler's privileges
+    stored = stored_schedules(store, payload_prefix=DECLARATION_START)[1]
     declared = [each.declaration for each in stored.values() if each.declaration]
     owned = {each.name: each for each in declared if each.owner == owner}
     wanted = {each.name: each for each in (Declaration.of(owner, task) for task in tasks)}
@@ -224,8 +212,7 @@ def run_scheduler(store: Store, stop: StopToken, ttl_s: Duration = 30, owner: st
 
 def fire_once(store: Store, stop: StopToken) -> None:
     """Do the work of `maintaining` and `run_scheduler` once, for a burst worker."""
-    with unless_forbidden():
-        maintain(store, stop)
+    maintain(store, stop)
     if not stop.is_set():
         store.fire_schedules()
 

@@ -66,7 +66,7 @@ class PlanningScheduler(Scheduler):
             return fire_reachable(self._calls, execute)
 
     def _plan_and_fire(self, execute: Execute, may_be_due: bool) -> float:
-        # Roles that were granted access before calendars existed can fire, but not plan.
+        # The error of lead_schedules names the right grant, whereas that of a view names several.
         with unless_forbidden():
             [(now_s, next_s)] = execute(next_run_query(self._calls))
             now, last = datetime.fromtimestamp(now_s, UTC), self._checked_at

@@ -312,13 +312,6 @@ def test_only_the_applications_own_schedules_are_removed_or_replaced(shop):
         shop.start(task(BERLIN, "manual"))
 
 
-def test_only_an_application_with_periodic_tasks_needs_a_schedulers_privileges(roles):
-    with alkstore.open(roles.create("worker")) as store:
-        register(store, "shop", [], ["q"])
-        with pytest.raises(Exception, match="permission denied"):
-            register(store, "shop", [task(BERLIN)], ["q"])
-
-
 def test_a_daily_task_is_scheduled_in_another_schema(empty_pg_url):
     alkstore.install(empty_pg_url, schema="Other jobs")
     with alkstore.open(empty_pg_url, schema="Other jobs") as store:
