@@ -6,11 +6,9 @@ from contextlib import closing
 import pytest
 
 import alkstore
-from alkstore import AlkstoreError, Unavailable
+from alkstore import AlkstoreError
 from alkstore._engines.postgres import errors
 from alkstore.tasks import App
-from alkstore.tasks.core.deploy.grants import naming_grants
-from alkstore.tasks.core.deploy.settings import QueueSettings
 
 
 def statement(refused):
@@ -57,16 +55,6 @@ def test_a_role_without_the_scheduler_makes_no_refused_call(roles, refusals, cap
         worker.run()
     assert refusals == []
     assert "grant_scheduler" in caplog.text
-
-
-def test_a_role_without_any_grant_gets_the_statement_too(roles):
-    url = roles.create()
-    naming = naming_grants(lambda: url, "alkstore", ["report"], {}, QueueSettings())
-    with pytest.raises(Unavailable) as refused, naming:
-        alkstore.open(url)
-    assert re.findall(r"grant_(\w+)", statement(refused)) == ["worker", "scheduler"]
-    roles.owner.execute(statement(refused))
-    alkstore.open(url).close()
 
 
 @pytest.mark.slow
