@@ -8,11 +8,11 @@ from dataclasses import dataclass
 from typing import Any
 
 from ...._calls import Calls, Script
+from ...._calls.arguments import flag
 from ...._calls.atomic import Savepoint
 from ...._calls.rows import new_ids
 from ....errors import InvalidOption
 from ....job import JobHandle
-from ..declarations import check_inherit_tenant
 
 _CANCELLED = "the batch has been cancelled"  # the contract's message for add_children
 _ENQUEUE_LEASE_S = 86400  # outlasts any enqueue, and ends with the ack or a rollback
@@ -27,7 +27,7 @@ class Continuation:
     inherit_tenant: bool | None
 
     def __post_init__(self) -> None:
-        check_inherit_tenant(self.inherit_tenant)
+        flag("inherit_tenant", self.inherit_tenant)
 
     def script(
         self, calls: Calls, enqueue: Callable[[int | None], Script[list[int]]], queues: list[str]

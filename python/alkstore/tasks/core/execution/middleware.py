@@ -12,7 +12,6 @@ from contextlib import (
     ExitStack,
     asynccontextmanager,
     contextmanager,
-    suppress,
 )
 from dataclasses import dataclass, field
 from functools import partial
@@ -21,6 +20,7 @@ from typing import Any, TypeAlias, cast
 from ...._engines.event_loops import new_event_loop
 from ....handlers import Fail, Retry, Snooze
 from ....job import JobHandle
+from ....stop import running_loop
 
 
 @dataclass(frozen=True)
@@ -185,10 +185,7 @@ def _is_only_async(manager: object) -> bool:
 @contextmanager
 def _in_own_loop(manager: AbstractAsyncContextManager[object]) -> Iterator[None]:
     """Enter async middleware from sync code."""
-    loop = None
-    with suppress(RuntimeError):
-        loop = asyncio.get_running_loop()
-    if loop is not None:
+    if running_loop() is not None:
         raise TypeError("the app has async middleware, so async code must use aenqueue()")
     # With a factory, the runner leaves the thread's current loop alone.
     with asyncio.Runner(loop_factory=new_event_loop) as runner, ExitStack() as stack:

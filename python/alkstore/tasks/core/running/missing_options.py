@@ -11,6 +11,7 @@ from ....job import JobHandle
 from ....worker import Route
 from ..declarations import DEFAULT_MAX_ATTEMPTS, job_options
 from ..deploy.description import Application
+from ..deploy.settings import literal
 from ..execution.dead_jobs import is_notice
 
 log = logging.getLogger("alkstore.tasks")
@@ -65,9 +66,9 @@ class MissingOptions:
 
     def _as_sql(self, options: dict[str, Any]) -> str:
         if self._application.store._calls.IS_SQLITE:
-            values = ", ".join(map(_literal, options.values()))
+            values = ", ".join(map(literal, options.values()))
             return f"the columns ({', '.join(options)}) with the values ({values})"
-        return ", ".join(f"{name} => {_literal(value)}" for name, value in options.items())
+        return ", ".join(f"{name} => {literal(value)}" for name, value in options.items())
 
 
 def _lacks_attempts(job: JobHandle[Any]) -> bool:
@@ -85,7 +86,3 @@ def _not_overridden(declared: dict[str, Any], job: JobHandle[Any]) -> dict[str, 
         "expires_s": job.expires_at is not None or job.serial_key is not None,
     }
     return {name: value for name, value in declared.items() if not is_chosen.get(name)}
-
-
-def _literal(value: int | str) -> str:
-    return "'" + value.replace("'", "''") + "'" if isinstance(value, str) else str(value)
