@@ -61,10 +61,10 @@ class Change(NamedTuple):
     def is_needed_for(self, served: Collection[str]) -> bool:
         """True if a worker for these queues must not run without this change."""
         bases = {split_tenant(queue)[0] for queue in served}
-        if self.call != "set_limit":
-            return self.queue in {*served, *bases}
         base, tenant = split_tenant(self.queue)
-        return base in bases if tenant == "" else self.queue in served or base in served
+        if not tenant:  # a queue's limits and settings also apply to its tenants
+            return base in bases
+        return self.queue in served or (self.call == "set_limit" and base in served)
 
     def apply(self, store: Store) -> None:
         if self.call in LIMIT_VIEWS:

@@ -57,6 +57,14 @@ def test_a_role_without_the_scheduler_makes_no_refused_call(roles, refusals, cap
     assert "grant_scheduler" in caplog.text
 
 
+def test_a_worker_for_one_tenant_needs_the_limit_of_the_queue(roles):
+    with closing(App(roles.create("worker"))) as app:
+        app.task(lambda: None, name="report")
+        app.limit("default", rate=5)
+        with pytest.raises(AlkstoreError, match=r"the limit of queue 'default'.*grant_operator"):
+            app.worker(["default/tenant=acme"], burst=True, scheduler=False).run()
+
+
 @pytest.mark.slow
 def test_the_statement_names_the_schema(roles):
     alkstore.install(roles.pg_url, schema="My Jobs")
