@@ -17,7 +17,7 @@ from .stored_job import read_status
 
 
 def wait(queue: str | None, job_id: int, timeout_s: Duration | None) -> Status[Any]:
-    """Like `consume.waiting.wait`. In a transaction, the job must have ended already."""
+    """Like `tasks.core.waiting.wait`. In a transaction, the job must have ended already."""
     ended = _read_in_transaction(queue, job_id, timeout_s)
     return ended or waiting.wait(store, queue, job_id, timeout_s)
 
