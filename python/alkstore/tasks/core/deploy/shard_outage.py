@@ -64,7 +64,8 @@ def _prepare(startup: Startup, queue: str) -> str | None:
     ):
         return "it has no history to keep results in"
     items = [("set_dead_notice", base), ("set_dead_notice", queue), *histories]
-    items += [("set_shared_limit", base), ("set_limit", tenant_prefix(base)), ("set_limit", queue)]
+    items += [("set_shared_limit", base), ("set_limit", base)]
+    items += [("set_limit", tenant_prefix(base)), ("set_limit", queue)]
     items = [it for it in items if it in startup.settings and it not in startup.stored_early]
     for call in LIMIT_VIEWS.keys() & dict(items):
         for name, *values in store._engine.execute(reachable_limits(LIMIT_VIEWS[call], queue)):
