@@ -21,7 +21,6 @@ _MAX_NAMES = 255
 _MAX_NAME_CHARACTERS = 200
 
 _TASKS_PER_STATEMENT = 100  # on SQLite, where the statement holds the write lock
-_REFUSED_PAUSE_S = 600.0  # each refused call adds a line to the server's log
 _OUTCOMES = {"ack": "done", "retry": "retried", "fail": "failed"}
 _MS = timedelta(milliseconds=1)
 
@@ -44,7 +43,6 @@ class TaskMaintenance(Maintenance):
         self._busy_warning = busy_warning
         self._default_task = default_task
         self._unsent: dict[str, dict[str, _Counts]] = defaultdict(lambda: defaultdict(_Counts))
-        self._refused_until = 0.0
         self._task_failure_logged = False
 
     def _aggregate(self) -> None:
@@ -74,10 +72,9 @@ class TaskMaintenance(Maintenance):
         self._report_tasks(session)
 
     def _report_tasks(self, session: Session) -> None:
-        if not self._unsent or time.monotonic() < self._refused_until:
+        if not self._unsent:
             return
-        errors: list[Exception] = []
-        sent_any = previous_failed = False
+        has_failed = previous_failed = False
         for reports in self._task_batches(session.calls):
             started_at = time.monotonic()
             try:
@@ -86,20 +83,18 @@ class TaskMaintenance(Maintenance):
                 raise
             except Exception as error:
                 self._report_task_failure(list(reports), error)
-                errors.append(error)
+                has_failed = True
                 if previous_failed:  # the cause is probably not the queue
                     break
                 previous_failed = True
             else:
-                sent_any, previous_failed = True, False
+                previous_failed = False
                 for queue in reports:
                     del self._unsent[queue]
                 if self._unsent:
                     time.sleep(chunks.pause_after(session.calls, time.monotonic() - started_at))
-        if not errors:
+        if not has_failed:
             self._task_failure_logged = False
-        elif not sent_any and not isinstance(errors[-1], Busy | Unavailable):
-            self._refused_until = time.monotonic() + _REFUSED_PAUSE_S
 
     def _task_batches(self, calls: Calls) -> Iterator[dict[str, str]]:
         """Yield the `tasks` arguments by queue, grouped by statement."""
