@@ -91,13 +91,13 @@ def test_a_worker_sweeps_every_minute_by_default(app):
 
 
 @pytest.mark.slow
-def test_a_role_that_may_not_sweep_still_runs_jobs(roles, run, caplog):
+def test_a_worker_that_may_not_sweep_still_runs_jobs(roles, caplog):
     url = roles.create("worker", "producer", "viewer")
     role = psycopg.conninfo.conninfo_to_dict(url)["user"]
     roles.owner.execute(f'REVOKE ALL ON FUNCTION alkstore.sweep_expired(text, int8) FROM "{role}"')
     with closing(App(url)) as app:
         runs = enqueue_batch(app)
-        run(app)
+        RUNNERS["run"](app)
     assert runs == ["child", "parent"]
     assert "sweep failed: permission denied for function sweep_expired" in caplog.text
 
