@@ -136,11 +136,11 @@ export function postgres(pool, listener, schemaName) {
     async createBatch({ queue, job_id, attempt }, { key, parent, children, always }) {
       const options = INHERITED_OPTIONS.map((name) => `${name} => job.${name}`);
       const childIds = `ARRAY(SELECT ${schema}.enqueue_batch($1, $6::text, ${options}))`;
-      const alwaysArgument = always && children.length > 0 ? ", true" : ""; // It would give a childless parent an empty batch.
+      const runsAlways = always && children.length > 0; // `always` would give a childless parent an empty batch.
       const sql = `WITH claim AS MATERIALIZED (SELECT ${schema}.heartbeat($1, $2, $3) AS is_valid WHERE ${lockTimeout}),
           job AS MATERIALIZED (SELECT ${INHERITED_OPTIONS} FROM ${schema}.get_job($1, $2) WHERE (SELECT is_valid FROM claim))
         SELECT parent.job_id,
-          CASE WHEN added THEN ${schema}.add_children($1, parent.job_id, $1, ${childIds} ${alwaysArgument}) END,
+          CASE WHEN added THEN ${schema}.add_children($1, parent.job_id, $1, ${childIds}, ${runsAlways}) END,
           (SELECT ${schema}.add_children(parent_queue, parent_id, $1, ARRAY[parent.job_id]) FROM ${schema}.get_parent($1, $2) WHERE added)
         FROM job, ${schema}.enqueue_once($1, $4, $5::text, idempotency_ttl_s => ${BATCH_KEY_TTL_S}, ${options}) AS parent`;
       const [row] = await pool.query(sql, [queue, job_id, attempt, key, parent, `[${children}]`]);

@@ -110,7 +110,7 @@ export function sqlite(db) {
         if (!added) return job_id;
         for (const payload of children) {
           const [child] = insert(db, "enqueue", { queue, payload, ...options }, "job_id");
-          insert(db, "add_children", { queue, job_id, child_queue: queue, child_id: child.job_id, ...(always && { always: 1 }) });
+          insert(db, "add_children", { queue, job_id, child_queue: queue, child_id: child.job_id, always: Number(always) });
         }
         const outer = "SELECT parent_queue AS queue, parent_id AS job_id FROM alkstore_parents WHERE queue = ? AND job_id = ?";
         for (const each of all(db, outer, queue, claim.job_id))
