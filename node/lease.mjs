@@ -35,6 +35,7 @@ export class Lease {
     this.claim = { queue: job.queue, job_id: job.job_id, attempt: job.attempt };
     this.#renewedAt = requestedAt;
     this.#context = context;
+    if (context.stage() === "aborting") this.endGracePeriod(); // The claim's reply came after the grace period.
   }
 
   /** The time until the next heartbeat. If it is not positive, the claim may already have been lost. */

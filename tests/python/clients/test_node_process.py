@@ -137,6 +137,34 @@ def test_a_silent_server_does_not_hold_up_a_shutdown(run_node, target, store, si
 
 
 @on_postgres
+def test_a_claim_that_outlasts_the_grace_period_does_not_keep_the_process_alive(run_node, store):
+    """The claim is slow, and the release of its job always fails with a transient error."""
+    store.queue("webhooks").enqueue(1)
+    trigger = """
+        CREATE FUNCTION obstruct() RETURNS trigger LANGUAGE plpgsql AS $$ BEGIN
+          IF NEW.attempts = OLD.attempts THEN RAISE serialization_failure; END IF;
+          PERFORM pg_sleep(2);
+          RETURN NEW;
+        END $$;
+        CREATE TRIGGER obstruct BEFORE UPDATE ON alkstore._job
+        FOR EACH ROW EXECUTE FUNCTION obstruct()"""
+    execute(store, trigger)
+    code = """
+        const stop = new AbortController();
+        const options = { signal: stop.signal, graceMs: 25 };
+        const working = work(database, "webhooks", () => console.log("started"), options);
+        const sleepers = `SELECT FROM pg_stat_activity
+          WHERE wait_event = 'PgSleep' AND datname = current_database()`;
+        await until(async () => (await rowsOf(sleepers)).length > 0);
+        stop.abort();
+        await working;
+        setTimeout(() => assert.fail("the process is still running"), 15_000).unref();"""
+    printed, log = run_node(code)
+    assert printed == ""
+    assert "release failed, giving up the claim" in log
+
+
+@on_postgres
 def test_an_outage_is_logged_once_for_all_queues(run_node):
     code = """
         import { getEventListeners } from "node:events";
