@@ -67,7 +67,12 @@ def read_url(rest: str) -> SqliteTarget:
     if not os.path.isfile(name):  # decoding would hide a variable such as %DB%
         check_file_name(f"./{os.path.basename(encoded)}")
     path = absolute(name)
-    _check_literal_file(literal, path)
+    # Before 0.5.0, this text was the file's name. Its jobs must not be left for an empty file.
+    if os.path.isfile(literal) and os.path.realpath(literal) != os.path.realpath(path):
+        raise InvalidOption(
+            f"invalid_option: the URL names {path!r}, but {os.path.abspath(literal)!r} exists "
+            "and may hold jobs: pass its path, or move it away with its -wal and -shm files"
+        )
     for key, value in parameters:
         is_default = is_uri and (key, value) in _URI_DEFAULTS
         if key not in {"uri", "timeout", *_DRIVER_PARAMETERS} and not is_default:
@@ -89,23 +94,6 @@ def absolute(name: str) -> str:
     except OSError as error:
         reason = f"cannot access the current directory: {error.strerror}"
         raise Unavailable(f"cannot open {name} as an SQLite database: {reason}") from error
-
-
-def _check_literal_file(literal: str, path: str) -> None:
-    """Refuse the URL if a different file is named by its undecoded text.
-
-    Versions before 0.5.0 used that text as the file name, so the file may still hold jobs.
-    """
-    if literal == MEMORY or not os.path.isfile(literal):
-        return
-    if os.path.exists(path) and os.path.samefile(literal, path):
-        return
-    raise InvalidOption(
-        f"invalid_option: the URL names {path!r}, but the file {os.path.abspath(literal)!r} "
-        "exists and may hold jobs, because alkstore before 0.5.0 opened it for this URL. "
-        "To use that file or finish its jobs, pass its path instead of the URL. "
-        "To use the URL, stop its processes and move that file away, with its -wal and -shm files"
-    )
 
 
 def _boolean(key: str, value: str) -> bool:
