@@ -71,14 +71,10 @@ def sqlite_target(target: Target) -> SqliteTarget:
     return SqliteTarget(sqlite.absolute(text))
 
 
-def _text(target: Target) -> str:
+def _text(target: object) -> str:
+    """Convert a string, a path, or a URL object such as yarl's or pydantic's, to text."""
     if isinstance(target, bytes | os.PathLike):
         return os.fsdecode(target)
-    return _url_text(target)
-
-
-def _url_text(target: object) -> str:
-    """Convert a string, or a URL object such as yarl's or pydantic's, to text."""
     text = str(target)
     if render := getattr(target, "render_as_string", None):  # SQLAlchemy's str() hides the password
         return re.sub("^postgresql:", "postgresql+psycopg:", render(hide_password=False))

@@ -116,11 +116,6 @@ def _timeout_s(value: str) -> float:
     )
 
 
-# Recognizes targets that are not meant as file names, so that SQLite does not create them.
-#
-# The messages never repeat the target, because it may contain a password.
-
-
 def check_file_name(name: str, *, is_path_object: bool = False) -> None:
     """Refuse a target that is not meant as a file name, so that SQLite does not create it.
 
