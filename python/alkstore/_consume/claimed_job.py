@@ -14,6 +14,7 @@ from .._calls import FETCH_BYTES, Call, Calls, Claim, Round, Rows, Script, Settl
 from .._calls.arguments import split_tenant
 from .._calls.methods import CallExecutor
 from .._calls.rows import to_datetime
+from .._calls.sqlite import medium_payloads
 from .._calls.transaction import Tx
 from .._engines.interface import Engine, Session
 from .._engines.retries import is_permanent
@@ -327,9 +328,9 @@ def fetch_medium_payloads(calls: Calls, missing: list[int], claimed: int) -> Scr
 
     `claimed` is the number of jobs that share those bytes. The result is by job ID.
     """
-    if call := calls.medium_payloads(missing, FETCH_BYTES // claimed):
+    if calls.IS_SQLITE:  # PostgreSQL's claims include these payloads
         with suppress(Exception):  # fetch_payload will show which job is the cause
-            texts: dict[int, str] = yield call
+            texts: dict[int, str] = yield medium_payloads(missing, FETCH_BYTES // claimed)
             return texts
     return {}
 

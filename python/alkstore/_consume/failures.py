@@ -8,6 +8,7 @@ from collections.abc import Callable, Iterable, Mapping
 from contextlib import suppress
 from functools import partial
 
+from .._calls.postgres import settle_unseen
 from .._engines.interface import Engine, Session
 from .._engines.retries import is_permanent
 from ..errors import Busy, Unavailable
@@ -59,8 +60,9 @@ class UnseenJobs:
         return [queue for queue in queues if queue in locked]
 
     def _settle(self, session: Session, requests: dict[str, int], outcome: str) -> set[str]:
-        call = session.calls.settle_unseen(self.instance, requests, outcome)
-        return session.execute(call) if call else set()
+        if session.calls.IS_SQLITE:  # it runs in this process, so no reply can be lost
+            return set()
+        return session.execute(settle_unseen(self.instance, requests, outcome))
 
 
 class Failures:
