@@ -47,24 +47,18 @@ def with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[in
 
 
 def with_batch_checks(
-    describe: Callable[[], Call[T]],
-    texts: Sequence[str],
-    limit: Callable[[], Call[int]],
-    escaped: bool,
+    call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]
 ) -> Call[T]:
-    """Like `with_payload_checks`, for a batch, which must also fit into one statement.
+    """Like `with_payload_checks`, for the payloads of a batch."""
+    longest = max(map(len, texts), default=0)
+    return call if longest <= DEFAULT_LIMIT // 4 else with_checks(call, texts, limit)
 
-    `describe` builds the call, and is skipped if the batch is too large. `escaped` is true if the
-    statement carries each text as a quoted string.
-    """
-    longest = max(texts, key=len, default="")
+
+def check_quoted_size(texts: Sequence[str]) -> None:
+    """Check that a batch fits into a statement that carries each text as a quoted string."""
     # Escaping at most doubles a text, and a character has at most four bytes.
-    if 4 * (len(longest) + 1) * len(texts) <= STATEMENT_LIMIT:
-        if len(longest) <= DEFAULT_LIMIT // 4:
-            return describe()
-        return with_checks(describe(), texts, limit)
-    check_batch_size(sum(_escaped_size(text) if escaped else byte_size(text) + 2 for text in texts))
-    return with_checks(describe(), texts, limit)
+    if 4 * (max(map(len, texts), default=0) + 1) * len(texts) > STATEMENT_LIMIT:
+        check_batch_size(sum(map(_escaped_size, texts)))
 
 
 def check_batch_size(total: int) -> None:
