@@ -136,7 +136,7 @@ def _page(
         sql = f"""
             SELECT {sqlite.row_columns(JOB_COLUMNS)} FROM alkstore.jobs
             WHERE state <> 'dead' AND job_id IN (SELECT job_id FROM {source})"""
-        return query(calls, sql, bound).then(sqlite.job_records).then(sorted)
+        return query(calls, sql, bound).then(lambda rows: sorted(sqlite.records(JOB_COLUMNS, rows)))
     columns = postgres._select_list(JOB_COLUMNS)
     sql = f"SELECT {columns} FROM (SELECT * FROM {source}) page ORDER BY job_id"
     return query(calls, sql, bound).then(lambda rows: [values(JOB_COLUMNS, row) for row in rows])
