@@ -14,7 +14,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from numbers import Real
-from typing import Any, TypeAlias, TypeVar
+from typing import Any, TypeAlias
 from uuid import UUID
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
@@ -27,8 +27,6 @@ from .payloads import (
 from .reserved import NOTICE_TENANT, OUTBOX_PREFIX, RESERVED_PREFIX, STREAM_PREFIX, TENANT_MARK
 from .rows import EPOCH
 from .specs import invalid_spec
-
-T = TypeVar("T")
 
 _MAX_ERROR_CHARACTERS = 65536  # both engines truncate error texts to this length
 # json.dumps with options would build a new encoder on every call.
@@ -48,10 +46,7 @@ def integer(option: str, value: int) -> int:
     if isinstance(value, bool) or not isinstance(value, int):
         raise InvalidOption(f"invalid_option: {option} must be an integer, not {short_repr(value)}")
     if not -(2**63) <= value < 2**63:
-        number = (
-            short_repr(value) if value.bit_length() <= 256 else "a number of more than 75 digits"
-        )
-        raise InvalidOption(f"invalid_option: {option} must fit in 64 bits, not {number}")
+        raise _invalid(option, "must fit in 64 bits", value)
     return int(value)  # a driver might adapt an IntEnum as an enum, not as a number
 
 
