@@ -253,17 +253,10 @@ class UnreadablePayload(Exception):
     """The database is reachable, but this process cannot read a job's payload."""
 
 
-def claim_jobs(
-    store: CallExecutor[Tx], queue: str, worker_id: str, n: int | None, tx: object = None
-) -> Call[list[JobHandle[Tx]]]:
-    """Claim jobs with their payloads. A job whose payload cannot be read is retried later."""
-    return claim_handles(store, store._calls.claim(queue, worker_id, n), tx)
-
-
 def claim_handles(
     store: CallExecutor[Tx], claim: Call[Rows], tx: object = None
 ) -> Call[list[JobHandle[Tx]]]:
-    """Like `claim_jobs`, for any call that returns claimed rows."""
+    """Make a claim return handles. A job whose payload cannot be read is retried later."""
     sql, values, read, *_ = claim
 
     def handles(rows: Rows) -> list[JobHandle[Tx]]:
