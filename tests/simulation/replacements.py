@@ -14,7 +14,7 @@ from alkstore._consume.claimed_job import ClaimedJob
 from alkstore._engines import notifier
 from alkstore._engines.postgres import connections, pool
 from alkstore._engines.postgres import notifier as postgres_notifier
-from alkstore._engines.postgres.engine import _PooledSession
+from alkstore._engines.postgres.engine import PostgresSession
 from alkstore._engines.sqlite import notifier as sqlite_notifier
 from alkstore._engines.sqlite.engine import SqliteSession
 from alkstore.stop import Wakeup
@@ -58,7 +58,7 @@ def clock_and_chance(simulation):
         return call._replace(sql=call.sql.replace("clock_timestamp()", "public.virtual_now()"))
 
     yield sqlite3, "connect", connect
-    yield _PooledSession, "_in_schema", on_virtual_clock
+    yield PostgresSession, "_in_schema", on_virtual_clock
 
 
 def threads(simulation):
@@ -125,7 +125,7 @@ def calls(simulation):
 
         return call
 
-    for session in (_PooledSession, SqliteSession):
+    for session in (PostgresSession, SqliteSession):
         for name in ("execute", "run_round"):
             yield session, name, through_process(getattr(session, name))
 
