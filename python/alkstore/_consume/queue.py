@@ -6,7 +6,7 @@ import logging
 import os
 import time
 from collections import deque
-from collections.abc import Collection, Generator
+from collections.abc import Generator, Sequence
 from contextlib import suppress
 from typing import Any
 
@@ -64,13 +64,13 @@ def consume(
                         if has_payload and claimed.start():
                             yield from _deliver(engine, session, claimed, pid)
                         elif has_payload:
-                            _release(engine, session, queue, [claimed])
+                            _release(engine, session, [claimed])
             finally:
                 if os.getpid() == pid:  # a forked child must not release them
                     with suppress(AlkstoreError):  # an earlier error says more
                         claimers.failures.release_unseen(session, is_last=True)
                     if prefetched:
-                        _release(engine, session, queue, prefetched)
+                        _release(engine, session, prefetched)
 
 
 def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
@@ -80,7 +80,7 @@ def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
         try:
             if run_script(fetch_payload(session.calls, job), session.execute):
                 return True
-            _release(engine, session, job.queue, [claimed])  # it may keep its key or slot
+            _release(engine, session, [claimed])  # it may keep its key or slot
         except UnreadablePayload as error:
             log_unreadable(job, error)
             claimed.record_outcome("retry")
@@ -89,7 +89,7 @@ def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
         if is_permanent(error):
             raise
         engine.log_throttled("%s: payload fetch failed: %s; releasing the job", claimed, error)
-        _release(engine, session, job.queue, [claimed])
+        _release(engine, session, [claimed])
     return False
 
 
@@ -118,20 +118,18 @@ def _deliver(
             if claimed.job._was_rejected:
                 # A cancelled job keeps its key and slot until an outcome has been refused. The loop
                 # may have sent none, or rolled it back. A release would give back a lapsed attempt.
-                _release(engine, session, claimed.job.queue, [claimed], "retry")
+                _release(engine, session, [claimed], "retry")
 
 
 def _release(
-    engine: Engine,
-    session: Session,
-    queue: str,
-    claims: Collection[ClaimedJob],
-    call: str = "release",
+    engine: Engine, session: Session, claims: Sequence[ClaimedJob], call: str = "release"
 ) -> None:
     """Give up claims. This is tried once, because they expire anyway."""
     try:
         session.run_round(Round(same_outcome(call, claims)))
     except Exception as error:
         engine.log_throttled(
-            "queue %r: release failed: %s; the claims will expire instead", queue, error
+            "queue %r: release failed: %s; the claims will expire instead",
+            claims[0].job.queue,
+            error,
         )
