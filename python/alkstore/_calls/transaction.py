@@ -13,7 +13,7 @@ from ..errors import AlkstoreError
 
 
 class Transaction:
-    """A transaction from `Store.transaction()`. Pass it to other methods as `tx`."""
+    """A transaction from `Store.transaction()`. Calls in its block need no `tx`, but accept it."""
 
     __slots__ = ("_after_commit", "_connection")
 
@@ -33,7 +33,7 @@ class Transaction:
 
 
 class AsyncTransaction:
-    """A transaction from `AsyncStore.transaction()`. Pass it to other methods as `tx`."""
+    """A transaction from `AsyncStore.transaction()`. Like a `Transaction`, it can be a `tx`."""
 
     def __init__(
         self, transaction: Transaction, run: Callable[..., Coroutine[Any, Any, Any]]
