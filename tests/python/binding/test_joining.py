@@ -156,6 +156,18 @@ def test_a_call_does_not_wait_forever_for_a_stream_on_the_same_connection(store)
                 store.queue("q").enqueue(1)
 
 
+@on_postgres
+def test_a_call_does_not_wait_forever_for_a_copy_on_the_same_connection(store):
+    with store.transaction() as tx:
+        tx.connection.execute("CREATE TABLE numbers (n int)")
+        with tx.connection.cursor().copy("COPY numbers FROM STDIN") as copy:
+            copy.write_row([1])
+            with pytest.raises(AlkstoreError, match=r"busy with a copy\(\) or stream\(\)"):
+                store.queue("q").enqueue("during")
+        store.queue("q").enqueue("after")
+    assert enqueued(store, "q") == ["after"]
+
+
 @pytest.mark.filterwarnings("ignore:.*fork:DeprecationWarning")
 @on_postgres
 def test_other_threads_processes_and_databases_do_not_join(store, sqlite_path):
