@@ -33,13 +33,12 @@ _LOWER_TIMEOUT = """
     SELECT set_config('statement_timeout', %(ms)s::text, true)
     WHERE extract(epoch FROM current_setting('statement_timeout')::interval) * 1000
       NOT BETWEEN 1 AND %(ms)s"""
-_FIND_CALLABLE = """
+_FIND_GRANT = """
+    SELECT 1 FROM pg_catalog.pg_class c JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
+    WHERE n.nspname = %s AND c.relname = %s AND has_table_privilege(c.oid, 'SELECT')
+    UNION ALL
     SELECT 1 FROM pg_catalog.pg_proc p JOIN pg_catalog.pg_namespace n ON n.oid = p.pronamespace
     WHERE n.nspname = %s AND p.proname = %s AND has_function_privilege(p.oid, 'EXECUTE')"""
-_COUNT_READABLE = """
-    SELECT count(*) FROM pg_catalog.pg_class c
-    JOIN pg_catalog.pg_namespace n ON n.oid = c.relnamespace
-    WHERE n.nspname = %s AND c.relname = ANY (%s) AND has_table_privilege(c.oid, 'SELECT')"""
 
 
 @contextmanager
@@ -117,10 +116,7 @@ class _SqliteViews(Views):
         self.connection.create_function("valid_text", 1, _valid_text, deterministic=True)
         self.connection.create_function("has_match", 2, _has_match, deterministic=True)
 
-    def can_read(self, *names: str) -> bool:
-        return True
-
-    def can_call(self, function: str) -> bool:
+    def is_granted(self, name: str) -> bool:
         return True
 
     def literal(self, text: str) -> str:
@@ -202,12 +198,8 @@ class _PostgresViews(Views):
         self.connection.read_only = True
         self.connection.isolation_level = psycopg.IsolationLevel.REPEATABLE_READ
 
-    def can_read(self, *names: str) -> bool:
-        [(readable,)] = self.rows(_COUNT_READABLE, (self._schema, list(names)))
-        return bool(readable == len(names))
-
-    def can_call(self, function: str) -> bool:
-        return bool(list(self.rows(_FIND_CALLABLE, (self._schema, function))))
+    def is_granted(self, name: str) -> bool:
+        return bool([*self.rows(_FIND_GRANT, (self._schema, name) * 2)])
 
     def literal(self, text: str) -> str:
         if not is_storable(text):

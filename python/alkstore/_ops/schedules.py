@@ -82,8 +82,6 @@ def _manual_run_lock(name: str) -> str:
 
 def manual_runs(views: Views, names: Sequence[str]) -> dict[str, Row]:
     """Return `at` and `job_id` of each schedule's last manual run, if it has had one."""
-    if not views.can_read("locks"):
-        return {}
     by_lock = {_manual_run_lock(name): name for name in names}
     listed = ", ".join(map(views.literal, by_lock)) or "NULL"
     source = f"alkstore.locks WHERE name IN ({listed})"

@@ -131,18 +131,13 @@ class QueueTrends(NamedTuple):
     waited: Sequence[Mapping[int, int]]
 
 
-def read_queue_trends(views: Views, queue: str, span: str) -> QueueTrends | None:
-    """Return None for a role that was granted the other views by hand."""
-    if not views.can_read("backlog_history", "task_activity"):
-        return None
+def read_queue_trends(views: Views, queue: str, span: str) -> QueueTrends:
     periods = periods_of(span, views.now())
     waited = read_durations(views, periods, queue, None, "waited")
     return QueueTrends(periods, *read_backlog(views, periods, queue), waited)
 
 
-def queue_charts(trends: QueueTrends | None, ready_now: int) -> list[Chart]:
-    if trends is None:
-        return []
+def queue_charts(trends: QueueTrends, ready_now: int) -> list[Chart]:
     return [
         backlog_chart(trends.periods, trends.ready, trends.capped, ready_now),
         duration_chart("Waiting time", trends.periods, trends.waited),

@@ -3,10 +3,9 @@
 from __future__ import annotations
 
 import pytest
-from psycopg.conninfo import conninfo_to_dict
 
 import alkstore
-from tests.python.helpers.commands import failure, objects, run
+from tests.python.helpers.commands import objects, run
 from tests.python.helpers.tiers import on_sqlite
 
 
@@ -156,7 +155,7 @@ def test_sweep_prunes_a_queue_that_has_only_history_left(command, queue, clock):
     assert command("get", "1")[0] == 3
 
 
-def test_a_viewer_reads_history_and_get_works_without_access_to_it(capsys, roles):
+def test_a_viewer_reads_history(capsys, roles):
     with alkstore.open(roles.pg_url) as store:
         queue = store.queue("q")
         queue.set_history(60)
@@ -165,9 +164,3 @@ def test_a_viewer_reads_history_and_get_works_without_access_to_it(capsys, roles
     url = ("--url", roles.create("viewer"))
     assert run(capsys, "history", "q", *url) == (0, "queue q keeps history for 1m\n", "")
     assert "attempt 1: dead" in run(capsys, "get", "1", *url)[1]
-    user = conninfo_to_dict(url[1])["user"]
-    roles.owner.execute(
-        f'REVOKE ALL ON alkstore.job_history, alkstore.queue_settings FROM "{user}"'
-    )
-    assert run(capsys, "get", "1", *url)[1].endswith("\npayload\n1\n")
-    assert "may not read the history" in failure(capsys, "get", "2", *url, status=3)

@@ -2,7 +2,6 @@
 
 import json
 
-import psycopg
 import pytest
 
 from alkstore._ops.monitoring import task_stats
@@ -157,17 +156,6 @@ def test_the_overview_says_that_a_comparison_timed_out(target, monkeypatch):
         page = seen(target, "/")
         assert (text in page.text, "queue?queue=q" in page.links) == (True, True)
         assert "No problems" not in page.text
-
-
-@pytest.mark.parametrize("engine", ["postgres"], indirect=True)
-@pytest.mark.usefixtures("slowed")
-def test_the_overview_needs_no_grant_on_task_statistics(store, roles):
-    url = roles.create("viewer")
-    with psycopg.connect(url) as viewer, store.transaction() as tx:
-        [(role,)] = viewer.execute("SELECT quote_ident(current_user)")
-        tx.connection.execute(f"REVOKE SELECT ON alkstore.task_stats FROM {role}")
-    page = seen(url, "/")
-    assert ("slower" in page.text, "queue?queue=q" in page.links) == (False, True)
 
 
 @pytest.mark.slow

@@ -19,8 +19,7 @@ _OUTCOMES = {"remaining": "IS NULL", "dead": "= 'dead'", "cancelled": "= 'cancel
 
 
 def has_batches(views: Views) -> bool:
-    """False through a router, and for a role that was granted the other views by hand."""
-    return not views.is_router and views.can_read("child_jobs")
+    return not views.is_router
 
 
 def has_children(views: Views) -> bool:
@@ -66,7 +65,7 @@ def parents_among(views: Views, job_ids: Sequence[int]) -> list[int]:
 
 def find_batch(views: Views, queue: str | None, job_id: int) -> Row | None:
     """Return the batch of which a job is the parent. With history, it outlives the job."""
-    if views.is_router or not views.can_read("batches"):
+    if not has_batches(views):
         return None
     _, rows = views._select(_COLUMNS, f"alkstore.batches WHERE job_id = {job_id:d}")
     return rows[0] if rows and is_in_queue(rows[0]["queue"], queue) else None
@@ -109,7 +108,7 @@ def list_children(views: Views, batch: Row | None, limit: int) -> dict[str, list
     `job` is the child's row of Views.jobs, or None if the child has been deleted. `is_recorded` is
     true if the history has an attempt of the child. A finished batch keeps only its counts.
     """
-    if batch is None or batch["ended_at"] is not None or not has_batches(views):
+    if batch is None or batch["ended_at"] is not None:
         return {}
     groups = (group for group in _OUTCOMES if batch[group])
     return {group: _list_group(views, batch["job_id"], group, limit) for group in groups}
@@ -124,7 +123,7 @@ def _list_group(views: Views, parent_id: int, group: str, limit: int) -> list[Ro
     queues = dict(views.rows(sql, ()))
     jobs = {job["job_id"]: job for job in views.jobs([*queues], "TRUE", whole=False)}
     recorded = set()
-    if (deleted := [*queues.keys() - jobs]) and views.can_read("job_history"):
+    if deleted := [*queues.keys() - jobs]:
         sql = f"SELECT job_id FROM alkstore.job_history WHERE job_id IN ({sql_ids(deleted)})"
         recorded = {job_id for (job_id,) in views.rows(sql, ())}
     return [

@@ -27,9 +27,7 @@ def describe_effect(
     views: Views, action: str, job_ids: Iterable[int], queue: str | None = None
 ) -> Effect:
     """Describe an action on these jobs. `job_ids` is iterated several times."""
-    messages = []
-    if action in ("revive", "discard") and views.can_read("dead_jobs"):
-        messages = count_messages(views, job_ids, queue)
+    messages = count_messages(views, job_ids, queue) if action in ("revive", "discard") else []
     return Effect(messages, find_warnings(views, action, job_ids, queue))
 
 
@@ -37,8 +35,6 @@ def find_warnings(
     views: Views, action: str, job_ids: Iterable[int], queue: str | None = None
 ) -> list[str]:
     """Return the pauses that defeat an action, and its consequences for batches."""
-    if not views.can_read("jobs"):
-        return []
     if action in _STARTING_ACTIONS:
         return _pauses(views, job_ids, queue)
     return _batch_consequences(views, action, job_ids) if has_children(views) else []

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from ..batches.job_batches import has_batches, scan_parents
 from ..text.json_text import task_name
-from ..views import COUNTS, IS_RETRYING, PREVIEW_CHARS, Views, base_queue, is_in_queue
+from ..views import COUNTS, IS_RETRYING, PREVIEW_CHARS, SHOWN_COUNTS, Views, base_queue, is_in_queue
 from .completed_jobs import COMPLETED, IS_COMPLETED, queues_in
 
 MAX_COUNT = 1000
@@ -64,31 +64,30 @@ _EXPIRY = _Index(
 )
 _DEAD = _Index("alkstore._jobs_by_queue_death", "queue, died_at", ("dead",), "'dead'")
 _COMPLETED = _Index(COMPLETED, "queue, ended_at", ("completed",), "'completed'")
+_INDEXES = (_CLAIM, _DUE, _KEYED, _EXPIRY, _DEAD, _COMPLETED)
 
 
 def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
     """Count the jobs of a queue, or of all queues, by condition. Raises StepTimeout.
 
-    There is also a count of "completed" jobs, if the role can read the history.
+    There is also a count of "completed" jobs.
     """
     found: Counter[str] = Counter()
     inexact: set[str] = set()
     with views.search_step(None if views.is_router else _TIMEOUT_S):
-        now, indexes = views.now(), _indexes(views)
-        conditions = {condition for index in indexes for condition in index.conditions}
+        now = views.now()
         if views.is_router:
             sql = f"SELECT {', '.join(COUNTS)} FROM alkstore.queue_stats"
             sql += f" WHERE {views.in_queue(queue)}"
             for row in views.rows(sql, ()):
                 found.update(dict(zip(COUNTS, row, strict=True)))
-            indexes = [index for index in indexes if index is _COMPLETED]
         parents: list[int] = []
         if has_batches(views):
             parents, last = scan_parents(views, queue, 0, MAX_COUNT + 1)
             found["waiting"] = len(parents)
             if last is not None:
                 inexact.add("waiting")
-        for index in indexes:
+        for index in [_COMPLETED] if views.is_router else _INDEXES:
             counted = _count(views, index, _in(views, queue), now, parents, MAX_COUNT + 1)
             if queue is not None and (size := MAX_COUNT + 1 - counted.total()):
                 counted += _count(views, index, views.in_tenants(queue), now, parents, size)
@@ -106,7 +105,7 @@ def count_jobs(views: Views, queue: str | None) -> dict[str, Count]:
             found["retrying"] = _count_retrying(views, queue)
     return {
         c: Count(min(found[c], MAX_COUNT), c not in inexact and found[c] <= MAX_COUNT)
-        for c in conditions
+        for c in (*SHOWN_COUNTS, "completed")
     }
 
 
@@ -129,7 +128,7 @@ def suggest_names(views: Views, queue: str | None, tasks: bool) -> tuple[set[str
     queues: set[str] = set()
     names: set[str] = set()
     with views.search_step(_TIMEOUT_S):
-        for index in _indexes(views):
+        for index in _INDEXES:
             found = queues_in(views, index.source, index.order, _MAX_QUEUES)
             queues.update(map(base_queue, found))
             if tasks and found and index not in (_KEYED, _EXPIRY):
@@ -150,17 +149,11 @@ def _suggest_on_router(views: Views, queue: str | None, tasks: bool) -> tuple[se
     """Use as few queries as possible, because each one reads all rows of a view."""
     queues = {name for (name,) in views.rows("SELECT queue FROM alkstore.queue_stats", ())}
     names: set[str] = set()
-    if views.can_read("queue_settings"):
-        queues.update(views.settings())
+    queues.update(views.settings())
     if tasks:
         sql = f"{_PAYLOADS} alkstore.jobs WHERE {views.in_queue(queue)} LIMIT {_TASKS_PER_INDEX}"
         names.update(_tasks_in(views, sql))
     return set(map(base_queue, queues)), names
-
-
-def _indexes(views: Views) -> list[_Index]:
-    history = [_COMPLETED] if views.can_read("job_history") else []
-    return [_CLAIM, _DUE, _KEYED, _EXPIRY, _DEAD, *history]
 
 
 def _in(views: Views, queue: str | None) -> str:

@@ -11,8 +11,6 @@ _COLUMNS = ("queue", "job_id", "serial_key", "worker_id", "claim_expires_at")
 
 def read_stand_ins(views: Views, where: str = "TRUE") -> list[Row]:
     """Return the removed jobs whose workers have yet to report that the handler has stopped."""
-    if not views.can_read("_jobs_by_stand_in"):
-        return []
     return views._select(_COLUMNS, f"alkstore._jobs_by_stand_in WHERE {where}")[1]
 
 

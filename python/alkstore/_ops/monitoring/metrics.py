@@ -96,7 +96,7 @@ def read_metrics(
         _, workers = views.workers()
         activity = _activity_totals(views)
         _, streams = views.streams()
-        tasks = [*views.rows(_TASK_TOTALS, ())] if views.can_read("task_activity") else []
+        tasks = [*views.rows(_TASK_TOTALS, ())]
         findings = (doctor or ScrapedFindings()).read(views, deadline)
     # A queue that is now empty keeps its time series, with zeros.
     stats = dict.fromkeys(activity, EMPTY_STATS) | {row["queue"]: row for row in queues}

@@ -147,7 +147,7 @@ def read_task_problems(views: Views) -> TaskProblems | None:
     """Return the problems that the overview reports, or None after a timeout."""
     try:
         with views.search_step(_TIMEOUT_S):
-            tasks = _read(views, "span <> 'week'") if views.can_read("task_stats") else []
+            tasks = _read(views, "span <> 'week'")
     except StepTimeout:
         return None
     failing, slower, maybe_slower = [], [], 0
