@@ -5,16 +5,14 @@ from __future__ import annotations
 import sqlite3
 import time
 import zlib
-from array import array
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
-from contextlib import closing, contextmanager, suppress
+from contextlib import closing, suppress
 from dataclasses import dataclass, replace
 from functools import partial
 from itertools import accumulate, chain, groupby, islice, pairwise
 from operator import itemgetter
-from tempfile import SpooledTemporaryFile
-from typing import IO, NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple, TypeAlias, TypeVar
 
 from ..._calls import Calls, chunks
 from ..._calls.arguments import queue_argument, short_repr
@@ -56,8 +54,6 @@ _LIVE_JOBS = "alkstore.jobs WHERE state <> 'dead'"
 _DEAD_JOBS = "alkstore.dead_jobs WHERE true"
 
 _CHUNK = 1000  # IDs
-_ID_BYTES = array("q").itemsize
-_IN_MEMORY = 1 << 20  # bytes
 
 
 # Revives, discards, cancels or reschedules many jobs, in batches that each commit on their own.
@@ -169,7 +165,12 @@ def in_order(action: str, job_ids: Iterable[int]) -> Iterator[int]:
     Revived jobs run in the order of their batches, so the oldest come first. Cancelling starts with
     the newest, which workers reach last and which do not unblock other jobs of their serial key.
     """
-    return sorted_ids(job_ids, descending=action == "cancel")
+    direction = "DESC" if action == "cancel" else "ASC"
+    with closing(sqlite3.connect("")) as scratch:  # on disk, because there may be millions
+        scratch.execute("CREATE TABLE job (id INTEGER PRIMARY KEY)")
+        scratch.executemany("INSERT OR IGNORE INTO job VALUES (?)", zip(job_ids))
+        rows = scratch.execute(f"SELECT id FROM job ORDER BY id {direction}")
+        yield from (job_id for (job_id,) in rows)
 
 
 def apply_to_found(
@@ -177,7 +178,7 @@ def apply_to_found(
     views: Views,
     action: str,
     filter: JobFilter,
-    job_ids: IdSpool | Sequence[int],
+    job_ids: Sequence[int],
     found_at: int,
     timing: Timing = RUN_NOW,
 ) -> Iterator[int]:
@@ -407,45 +408,6 @@ def queue_or_outbox(store: Store, queue: str) -> Queue | Outbox:
     """Return the queue or outbox that is stored under this name. Raises InvalidName."""
     [(kind, name)] = queue_argument(queue).items()
     return store.outbox(name) if kind == "outbox" else store.queue(name)
-
-
-class IdSpool:
-    """Job IDs in the order in which they were added. Add all IDs before iterating."""
-
-    def __init__(self, file: IO[bytes]) -> None:
-        self._file = file
-        self._length = 0
-
-    def extend(self, job_ids: Iterable[int]) -> None:
-        remaining = iter(job_ids)
-        while chunk := array("q", islice(remaining, _CHUNK)):
-            self._file.write(chunk)
-            self._length += len(chunk)
-        self._file.flush()  # a full disk must fail here, before the caller commits
-
-    def __len__(self) -> int:
-        return self._length
-
-    def __iter__(self) -> Iterator[int]:
-        self._file.seek(0)
-        while chunk := self._file.read(_CHUNK * _ID_BYTES):
-            yield from array("q", chunk)
-
-
-@contextmanager
-def id_spool() -> Iterator[IdSpool]:
-    """Create an empty spool, which moves to a temporary file when it exceeds 1 MiB."""
-    with SpooledTemporaryFile(_IN_MEMORY) as file:
-        yield IdSpool(file)
-
-
-def sorted_ids(job_ids: Iterable[int], *, descending: bool) -> Iterator[int]:
-    """Yield each ID once. They are sorted in a temporary database on disk."""
-    with closing(sqlite3.connect("")) as scratch:
-        scratch.execute("CREATE TABLE job (id INTEGER PRIMARY KEY)")
-        scratch.executemany("INSERT OR IGNORE INTO job VALUES (?)", zip(job_ids))
-        rows = scratch.execute(f"SELECT id FROM job ORDER BY id {'DESC' if descending else 'ASC'}")
-        yield from (job_id for (job_id,) in rows)
 
 
 def change_in_batches(
