@@ -129,9 +129,8 @@ def test_no_parent_can_start_while_its_batch_is_cancelled(store, views, action, 
     if action == "batch":
         commits = bulk.cancel_batch(store, "reports", root)
     else:
-        bound = bulk.preview(views, "cancel", JobFilter(), time_limit_s=None).bound
-        found_at, job_ids = bulk.decode_bound(bound)
-        commits = bulk.apply_to_found(store, views, "cancel", JobFilter(), job_ids, found_at)
+        job_ids = bulk.preview(views, "cancel", JobFilter(), time_limit_s=None).job_ids
+        commits = bulk.apply_to_found(store, views, "cancel", JobFilter(), job_ids, views.now())
     counts = []
     for count in commits:
         counts.append(count)

@@ -8,7 +8,7 @@ import zlib
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence, Sized
 from contextlib import closing, suppress
-from dataclasses import dataclass, replace
+from dataclasses import replace
 from functools import partial
 from itertools import accumulate, chain, groupby, islice, pairwise
 from operator import itemgetter
@@ -62,12 +62,9 @@ _CHUNK = 1000  # IDs
 # then applies to exactly those jobs, except for any that have stopped matching in the meantime.
 
 
-@dataclass(frozen=True)
-class Preview:
-    count: int
-    is_complete: bool  # False if more jobs may match than were counted
-    # Names the counted jobs. It is URL-safe, but can be 300 kB long and belongs in a POST body.
-    bound: str
+class Preview(NamedTuple):
+    job_ids: list[int]  # as `in_order` returns them
+    is_complete: bool  # False if more jobs may match
 
 
 class _Changed(Exception):
@@ -75,12 +72,12 @@ class _Changed(Exception):
 
 
 def preview(views: Views, action: str, filter: JobFilter, *, time_limit_s: float | None) -> Preview:
-    """Count the matching jobs to which the action applies. `decode_bound` returns them."""
-    return preview_of(views, action, matching_ids(views, action, filter, time_limit_s))
+    """Collect the matching jobs to which the action applies."""
+    return preview_of(action, matching_ids(views, action, filter, time_limit_s))
 
 
-def preview_of(views: Views, action: str, job_ids: Iterable[int]) -> Preview:
-    """Count the results of a search, which may raise TimeoutError. `decode_bound` returns them."""
+def preview_of(action: str, job_ids: Iterable[int]) -> Preview:
+    """Collect the results of a search, which may raise TimeoutError."""
     found: set[int] = set()
     is_complete = True
     try:
@@ -91,14 +88,13 @@ def preview_of(views: Views, action: str, job_ids: Iterable[int]) -> Preview:
             found.add(job_id)
     except TimeoutError:
         is_complete = False
-    return Preview(len(found), is_complete, _encode(views.now(), in_order(action, found)))
+    return Preview([*in_order(action, found)], is_complete)
 
 
 def apply_to(
     store: Store, action: str, jobs: Iterable[Job], timing: Timing = RUN_NOW
 ) -> Iterator[int]:
     """Act on the given jobs, where it applies. Yields a count after each commit."""
-    _check_action(action)
     return _in_batches(store, jobs, lambda batch, tx: _change(store, action, batch, tx, timing))
 
 
@@ -121,7 +117,6 @@ def matching_ids(
 
     A job that changes during the search may be yielded twice. Raises TimeoutError at the limit.
     """
-    _check_action(action)
     if filter.condition is None:
         filter = replace(filter, condition=_CONDITIONS[action])
     elif (filter.condition == "dead") != (_CONDITIONS[action] == "dead"):
@@ -183,7 +178,6 @@ def apply_to_found(
     timing: Timing = RUN_NOW,
 ) -> Iterator[int]:
     """Act on those jobs from a search that still match. Yields a count after each commit."""
-    _check_action(action)
     matching = partial(_still_matching, views, action, filter, timing, found_at)
     if views.is_router:
         # A router reads all jobs for every query, and cannot roll a call back.
@@ -344,16 +338,9 @@ def _change(
     return changed
 
 
-def _check_action(action: str) -> None:
-    if action not in _CONDITIONS:
-        raise InvalidOption(
-            "invalid_option: action must be revive, discard, cancel or reschedule, "
-            f"not {short_repr(action)}"
-        )
-
-
-def _encode(found_at: int, job_ids: Iterable[int]) -> str:
-    """Write each number as its difference from the one before, which compresses well."""
+def encode_bound(found_at: int, job_ids: Iterable[int]) -> str:
+    """Name the jobs of a preview. The text is URL-safe, but at up to 300 kB belongs in a POST."""
+    # Each number is written as its difference from the one before, which compresses well.
     text = ",".join(str(b - a) for a, b in pairwise((0, found_at, *job_ids)))
     return urlsafe_b64encode(zlib.compress(text.encode())).decode().rstrip("=")
 
