@@ -19,10 +19,11 @@ _COLON = re.compile(r"\s*:\s*")
 _KWARGS = r'\s*,\s*"kwargs"\s*:\s*\{\s*"?'
 _CALL_SYNTAX = {
     "(": rf'"\s*,\s*"args"\s*:\s*\[(?:\]{_KWARGS})?|"{_KWARGS}|"(?=\s*\}})',
-    ", ": rf'\s*,\s*"?|\]{_KWARGS}',
     "=": r'"\s*:\s*',
     ")": r"\s*[\]}]",
+    "\\": r"\\",
 }
+_CALL_SEPARATOR = rf'(?:\s*,\s*"?|\]{_KWARGS})'
 _decode = json.JSONDecoder(parse_int=float).raw_decode  # int() rejects very long numbers
 
 
@@ -62,12 +63,13 @@ def call_pattern(text: str) -> str:
     For example, `send(1, to="a")` is stored as {"task":"send","args":[1],"kwargs":{"to":"a"}}.
     It ignores letter case, and applies to the JSON as it is stored.
     """
-    parts = re.findall(r", |.", text, re.DOTALL)
-    literal = (f"{re.escape(part)}|{json_pattern(part, ignore_case=True)}" for part in parts)
-    return "".join(
-        f"(?:{pattern}|{_CALL_SYNTAX[part]})" if part in _CALL_SYNTAX else f"(?:{pattern})"
-        for part, pattern in zip(parts, literal, strict=True)
-    )
+    return _CALL_SEPARATOR.join("".join(map(_call_character, part)) for part in text.split(", "))
+
+
+def _call_character(character: str) -> str:
+    # Two alternatives that match the same text would double the backtracking for each character.
+    pattern = json_pattern(character, ignore_case=True)
+    return f"(?:{pattern}|{_CALL_SYNTAX[character]})" if character in _CALL_SYNTAX else pattern
 
 
 def letter_cases(character: str) -> list[str]:
