@@ -66,10 +66,7 @@ def find_jobs(
     at_least(1, "limit", limit)
     deadline = time.monotonic() + (math.inf if time_limit_s is None else time_limit_s)
     order, search = JobOrder(views, filter), f"{views.is_postgres} {filter!a}"
-    if filter.tenant is not None:  # it is not in the repr, so that older cursors stay valid
-        search += ascii(filter.tenant)
     if filter.idempotency_key is not None:
-        search += f" key {filter.idempotency_key!a}"
         start = Position(0, "", 0, key=(0,)) if after is None else decode(after, search)
         if len(start.key) != 1 or not fits("job_id", start.key[0]):
             raise invalid_cursor(after)
