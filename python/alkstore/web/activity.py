@@ -2,9 +2,8 @@
 
 from __future__ import annotations
 
-from collections.abc import Sequence
+from collections import Counter
 from dataclasses import dataclass, field
-from itertools import zip_longest
 
 from .._ops.views import Row
 
@@ -23,30 +22,16 @@ class HourlyActivity:
 
     done: list[int] = field(default_factory=_zeros)
     failed: list[int] = field(default_factory=_zeros)  # retried or failed
-    run_times: list[int] = field(default_factory=list)  # a histogram of recent attempts
+    # The recent attempts, by the milliseconds at which their run time's bucket ends.
+    run_times: Counter[int] = field(default_factory=Counter)
 
     def add(self, row: Row, minutes_ago: int) -> None:
         """Add a row of the activity view. `minutes_ago` is 1 for the last full minute."""
         self.done[-minutes_ago] += row["done"]
         self.failed[-minutes_ago] += row["retried"] + row["failed"]
         if minutes_ago <= _RECENT_MINUTES:
-            self.run_times = [
-                a + b for a, b in zip_longest(self.run_times, row["took"], fillvalue=0)
-            ]
+            self.run_times.update({2**n: count for n, count in enumerate(row["took"])})
 
     @property
     def peak(self) -> int:
         return max(map(sum, zip(self.done, self.failed, strict=True)))
-
-
-def quantile_range(histogram: Sequence[int], fraction: float) -> tuple[int, int] | None:
-    """Return the milliseconds between which a quantile lies, or None if the histogram is empty.
-
-    Bucket n holds durations from 2^(n-1) to 2^n ms, and bucket 0 those below 1 ms.
-    """
-    remaining = fraction * sum(histogram)
-    for n, count in enumerate(histogram):
-        if count and remaining <= count:
-            return (1 << n) // 2, 1 << n
-        remaining -= count
-    return None
