@@ -196,49 +196,30 @@ def _limit_gauges(stats: dict[str, Row]) -> Iterator[Metric]:
         ((queue, int(row["held"])) for queue, row in stats.items()),
     )
     yield _gauge(
-        "alkstore_queue_concurrency_limit",
-        "Number of the queue's jobs that may run at once.",
-        ("queue",),
-        ((queue, row["concurrency"]) for queue, row in stats.items() if row["concurrency"]),
-    )
-    yield _gauge(
-        "alkstore_queue_rate_limit",
-        "Number of the queue's jobs that may be claimed per second.",
-        ("queue",),
-        ((queue, row["rate"] / row["per_s"]) for queue, row in stats.items() if row["rate"]),
-    )
-    yield _gauge(
         "alkstore_queue_held_tenants",
         "Number of the queue's tenants whose limit holds back their jobs.",
         ("queue",),
         ((queue, row["held_tenants"]) for queue, row in _with_tenants(stats).items()),
     )
-    limits = [(queue, row["per_tenant"]) for queue, row in stats.items() if row["per_tenant"]]
-    yield _gauge(
-        "alkstore_tenant_concurrency_limit",
-        "Number of jobs that may run at once for each tenant without limits of its own.",
-        ("queue",),
-        ((queue, row["concurrency"]) for queue, row in limits if row["concurrency"]),
-    )
-    yield _gauge(
-        "alkstore_tenant_rate_limit",
-        "Number of jobs that may be claimed per second for each tenant without limits of its own.",
-        ("queue",),
-        ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
-    )
-    limits = [(queue, row["shared"]) for queue, row in stats.items() if row["shared"]]
-    yield _gauge(
-        "alkstore_shared_concurrency_limit",
-        "Number of jobs that may run at once for the queue and its tenants together.",
-        ("queue",),
-        ((queue, row["concurrency"]) for queue, row in limits if row["concurrency"]),
-    )
-    yield _gauge(
-        "alkstore_shared_rate_limit",
-        "Number of jobs that may be claimed per second for the queue and its tenants together.",
-        ("queue",),
-        ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
-    )
+    for kind, column, scope in (
+        ("queue", None, "the queue"),
+        ("tenant", "per_tenant", "each tenant without limits of its own"),
+        ("shared", "shared", "the queue and its tenants together"),
+    ):
+        found = ((queue, row[column] if column else row) for queue, row in stats.items())
+        limits = [(queue, row) for queue, row in found if row]
+        yield _gauge(
+            f"alkstore_{kind}_concurrency_limit",
+            f"Number of jobs that may run at once for {scope}.",
+            ("queue",),
+            ((queue, row["concurrency"]) for queue, row in limits if row["concurrency"]),
+        )
+        yield _gauge(
+            f"alkstore_{kind}_rate_limit",
+            f"Number of jobs that may be claimed per second for {scope}.",
+            ("queue",),
+            ((queue, row["rate"] / row["per_s"]) for queue, row in limits if row["rate"]),
+        )
 
 
 def _activity_totals(views: Views) -> dict[str, Row]:
