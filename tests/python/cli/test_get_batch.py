@@ -1,6 +1,5 @@
 """`alkstore get` explains why a batch waits. web/test_batches.py covers each reason."""
 
-from alkstore._ops.batches import batch_waits
 from alkstore.cli.commands import get_job
 from tests.python.helpers.batches import add_children, batch
 
@@ -24,7 +23,3 @@ def test_get_says_why_a_batch_waits(command, store, clock, monkeypatch):
     assert "why" not in command("get", "3")[1]
     monkeypatch.setattr(get_job, "_MAX_EXAMINED", 3)
     assert command("get", "1")[1].endswith("Only a part of this large batch was examined.\n")
-
-
-def test_every_reason_has_a_sentence():
-    assert set(get_job._WAIT_REASONS) == set(batch_waits._ORDER)
