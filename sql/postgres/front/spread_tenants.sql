@@ -125,7 +125,6 @@ EXCEPTION WHEN OTHERS THEN
   RETURN NULL;
 END $$;
 
-DROP FUNCTION IF EXISTS alkstore_front.refuse_stranded(text, boolean);  -- before 0.21.0
 CREATE OR REPLACE FUNCTION alkstore_front.refuse_stranded(base text) RETURNS void LANGUAGE plpgsql
 AS $$
 DECLARE
@@ -348,10 +347,6 @@ COMMENT ON FUNCTION alkstore_front.spread_notices IS
 CREATE OR REPLACE FUNCTION alkstore_front.gather_tenants(queue text) RETURNS boolean
 RETURN alkstore_front.place_tenants(queue COLLATE "default", false, false);
 COMMENT ON FUNCTION alkstore_front.gather_tenants IS 'Undoes spread_tenants and spread_notices. Returns false if `queue` was not spread.';
-
--- The queues that a router before 0.21.0 has spread.
-INSERT INTO alkstore_front.placement (queue, rule, shard_function)
-SELECT s.queue, '{}', alkstore_front.shard_function() FROM alkstore_front.spread_queues s ON CONFLICT DO NOTHING;
 
 -- A new shard needs the settings before it gets tenants.
 DO $$

@@ -12,7 +12,7 @@ pytestmark = pytest.mark.slow
 
 def coordinator_tables(folder):
     """Map each view that reads jobs to the other tables that it reads."""
-    files = [file for file in folder.glob("*/**/*.sql") if file.parent.name != "front"]
+    files = [file for file in folder.glob("*/**/*.sql") if folder / "front" not in file.parents]
     statements = [s for file in files for s in parse(file.name, file.read_text(encoding="utf-8"))]
     views = {s.node.view.relname: s for s in statements if isinstance(s.node, ast.ViewStmt)}
     tables = {s.node.relation.relname for s in statements if isinstance(s.node, ast.CreateStmt)}
