@@ -1,4 +1,4 @@
--- Upgrade step from versions before 0.10.0. _fire_keyed gains an argument, so it is renamed for core/upgraded.sql to drop.
+-- Upgrade step from versions before 0.10.0. _fire_keyed gains an argument, so it is renamed for replaced_objects.sql to drop.
 DO $$
 DECLARE
   old regprocedure;

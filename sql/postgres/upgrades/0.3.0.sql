@@ -1,5 +1,5 @@
 -- Upgrade step from versions before 0.3.0. It adds unique_key and serial_key to jobs and schedules, and renames the functions
--- that gain arguments to _old_<name>, for core/upgraded.sql to drop. core/upgrade.sql holds the locks.
+-- that gain arguments to _old_<name>, for replaced_objects.sql to drop. core/upgrade.sql holds the locks.
 DO $$
 DECLARE
   old regprocedure;

@@ -1,5 +1,5 @@
 -- Upgrade step from versions before 0.5.0. trim_stream and fire_schedules gain a batch size, and two private functions also gain
--- an argument. CREATE OR REPLACE cannot add an argument, so they are renamed to _old_<name>, for core/upgraded.sql to drop.
+-- an argument. CREATE OR REPLACE cannot add an argument, so they are renamed to _old_<name>, for replaced_objects.sql to drop.
 DO $$
 DECLARE
   old record;

@@ -1,5 +1,5 @@
 -- Upgrade step from versions before 0.9.0. It renames the internal functions of a claim that gain arguments to _old_<name>, for
--- core/upgraded.sql to drop.
+-- replaced_objects.sql to drop.
 DO $$
 DECLARE
   old record;
