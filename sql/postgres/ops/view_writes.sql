@@ -120,7 +120,7 @@ BEGIN
     unique_key = NEW.unique_key, serial_key = NEW.serial_key
   WHERE s.name = OLD.name;
   IF NEW.name <> OLD.name THEN
-    -- Before 0.23.0, deleting a schedule from the view left these rows behind.
+    -- Such rows can outlast their schedule, as after a repair that has recreated _schedule.
     DELETE FROM alkstore._schedule_detail d WHERE d.name = NEW.name;
     DELETE FROM alkstore._planned_run r WHERE r.name = NEW.name;
     DELETE FROM alkstore._schedule_state t WHERE t.name = NEW.name;
