@@ -364,7 +364,7 @@ END \x24\x24;
 --
 -- Calls keep running until _job is locked. They then wait for the upgrade to commit, and finish in the old version of the
 -- function that they started in. The later files replace functions and views in place, so that objects that depend on them
--- survive. The steps in upgrades/ rename whatever cannot be replaced to _old_<name>, and core/upgraded.sql drops it.
+-- survive. The steps in upgrades/ rename whatever cannot be replaced to _old_<name>, and upgrades/replaced_objects.sql drops it.
 --
 -- Changes: no tables. It sets alkstore.grants and alkstore.callers_lock_timeout for core/upgraded.sql.
 -- Locks: SHARE UPDATE EXCLUSIVE on the tables listed below, then the views and relations in the listed order and modes. After a
@@ -479,7 +479,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from 0.1.0. The column order of _job has changed, so the table must be recreated. This step renames it and the
--- obsolete functions to _old_<name>; core/upgraded.sql copies the rows and drops them. core/upgrade.sql holds the locks.
+-- obsolete functions to _old_<name>; replaced_objects.sql copies the rows and drops them. core/upgrade.sql holds the locks.
 DO \x24\x24
 DECLARE
   old record;
@@ -506,7 +506,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.3.0. It adds unique_key and serial_key to jobs and schedules, and renames the functions
--- that gain arguments to _old_<name>, for core/upgraded.sql to drop. core/upgrade.sql holds the locks.
+-- that gain arguments to _old_<name>, for replaced_objects.sql to drop. core/upgrade.sql holds the locks.
 DO \x24\x24
 DECLARE
   old regprocedure;
@@ -527,7 +527,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.5.0. trim_stream and fire_schedules gain a batch size, and two private functions also gain
--- an argument. CREATE OR REPLACE cannot add an argument, so they are renamed to _old_<name>, for core/upgraded.sql to drop.
+-- an argument. CREATE OR REPLACE cannot add an argument, so they are renamed to _old_<name>, for replaced_objects.sql to drop.
 DO \x24\x24
 DECLARE
   old record;
@@ -568,7 +568,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.9.0. It renames the internal functions of a claim that gain arguments to _old_<name>, for
--- core/upgraded.sql to drop.
+-- replaced_objects.sql to drop.
 DO \x24\x24
 DECLARE
   old record;
@@ -584,7 +584,7 @@ BEGIN
   END IF;
 END \x24\x24;
 
--- Upgrade step from versions before 0.10.0. _fire_keyed gains an argument, so it is renamed for core/upgraded.sql to drop.
+-- Upgrade step from versions before 0.10.0. _fire_keyed gains an argument, so it is renamed for replaced_objects.sql to drop.
 DO \x24\x24
 DECLARE
   old regprocedure;
@@ -597,7 +597,7 @@ BEGIN
 END \x24\x24;
 
 -- Upgrade step from versions before 0.11.0. Jobs gain the columns tracked and gated, without a rewrite. _bury gains an argument, so
--- it is renamed for core/upgraded.sql to drop.
+-- it is renamed for replaced_objects.sql to drop.
 DO \x24\x24
 DECLARE
   old regprocedure;
@@ -668,7 +668,7 @@ BEGIN
   -- Batches gain the column always, without a rewrite. Existing parents still run after a child has failed.
   ALTER TABLE IF EXISTS @alkstore@._batch ADD COLUMN IF NOT EXISTS always boolean NOT NULL DEFAULT true;
 
-  -- Nothing calls these functions. core/upgraded.sql drops them under their new names.
+  -- Nothing calls these functions. replaced_objects.sql drops them under their new names.
   FOR old IN
     SELECT p.oid::regprocedure AS signature, p.proname AS name FROM pg_catalog.pg_proc p
     WHERE p.pronamespace = to_regnamespace(''@alkstore@'') AND (
@@ -3221,7 +3221,7 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT alkstore.add_children(''''emails'''', 1, ''''parts'''', ARRAY(SELECT alkstore.enqueue_batch(''''parts'''', ''''[1, 2]'''')));'';
 
--- This is an overload and not a default argument, because the grants in an older dump name the function above.
+-- This is an overload and not a default argument, because users'' GRANT statements name the signature above.
 CREATE OR REPLACE FUNCTION @alkstore@.add_children(
   queue text, job_id bigint, child_queue text, child_ids bigint[], always boolean) RETURNS boolean
 LANGUAGE plpgsql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
@@ -13397,9 +13397,7 @@ DECLARE
   dumped int[] := ARRAY[NEW.value / 1000000, NEW.value / 1000 \x25 1000, NEW.value \x25 1000]::int[];
   installed int[] := string_to_array(@alkstore@.version(), ''.'')::int[];
 BEGIN
-  IF NEW.name <> ''dumped_version'' THEN  -- dumps of 0.23 to 0.31 also have dumped_procedures
-    RETURN NULL;
-  ELSIF dumped > installed THEN
+  IF dumped > installed THEN
     RAISE EXCEPTION ''a dump of alkstore \x25 cannot be restored into version \x25'', array_to_string(dumped, ''.''), @alkstore@.version()
       USING ERRCODE = ''object_not_in_prerequisite_state'',
             HINT = ''Install the files of the dump''''s version, and restore into an empty database.'';
@@ -14626,7 +14624,7 @@ BEGIN
     unique_key = NEW.unique_key, serial_key = NEW.serial_key
   WHERE s.name = OLD.name;
   IF NEW.name <> OLD.name THEN
-    -- Before 0.23.0, deleting a schedule from the view left these rows behind.
+    -- Such rows can outlast their schedule, as after a repair that has recreated _schedule.
     DELETE FROM @alkstore@._schedule_detail d WHERE d.name = NEW.name;
     DELETE FROM @alkstore@._planned_run r WHERE r.name = NEW.name;
     DELETE FROM @alkstore@._schedule_state t WHERE t.name = NEW.name;
@@ -15117,7 +15115,7 @@ Errors: AK001 invalid_name, AK003 invalid_option.
 Example:
   SELECT * FROM alkstore.outbox_sweep_expired(''''webhooks'''', 1000);'';
 
--- queue/sweep_expired.sql explains why this is an overload instead of a default argument.
+-- queue/release.sql explains why this is an overload instead of a default argument.
 CREATE OR REPLACE FUNCTION @alkstore@.outbox_sweep_expired(outbox text, OUT expired bigint, OUT pruned bigint)
 LANGUAGE sql VOLATILE SECURITY DEFINER SET search_path = pg_catalog, pg_temp
 AS \x24\x24 SELECT s.expired, s.pruned FROM @alkstore@.outbox_sweep_expired(outbox COLLATE "C", NULL) s \x24\x24;
@@ -15134,7 +15132,7 @@ Example:
 --
 -- A procedure that commits can have neither SECURITY DEFINER nor a SET clause. It therefore runs with the caller''s privileges, and
 -- sets search_path first and after every COMMIT but the last. Its declarations are resolved before that, so they qualify every name.
--- The steps are blocks, because the caller would need a grant on each function, which the dump of an older extension lacks.
+-- The steps are blocks, because the caller would need a grant on each private function.
 --
 -- Only the handler''s transaction has the default isolation level. Above READ COMMITTED, concurrent claims and check-ins would fail.
 --
@@ -15946,6 +15944,93 @@ BEGIN
   EXECUTE pg_catalog.format(''SELECT \x25I._grant_tables()'', target);
 END \x24\x24;
 
+-- Completes the upgrade steps that have renamed objects to _old_<name>. It copies the rows of such tables into their replacements,
+-- and drops the old objects.
+--
+-- Nothing is dropped with CASCADE, so a user''s object that depends on an old one fails the upgrade instead of disappearing.
+--
+-- Changes: the replaced tables and sequences.
+-- Locks: relies on the table locks that core/upgrade.sql took.
+DO \x24\x24
+DECLARE
+  schema_id regnamespace := to_regnamespace(''@alkstore@'');
+  old record;
+  index record;
+  indexes text[] := ''{}'';
+  making text;
+  obstacles text;
+  owner_role text := current_setting(''role'');
+BEGIN
+  IF current_setting(''alkstore.upgrade_from'') = '''' THEN
+    RETURN;
+  END IF;
+  FOR old IN
+    SELECT o.oid::regclass AS relation, n.oid::regclass AS successor, o.relkind AS kind, (
+      SELECT string_agg(quote_ident(c.attname), '', '')
+      FROM pg_catalog.pg_attribute c JOIN pg_catalog.pg_attribute k ON k.attrelid = n.oid AND k.attname = c.attname
+      WHERE c.attrelid = o.oid AND c.attnum > 0 AND NOT c.attisdropped) AS columns
+    FROM pg_catalog.pg_class o JOIN pg_catalog.pg_class n ON ''_old_'' || n.relname = o.relname AND n.relnamespace = schema_id
+    WHERE o.relnamespace = schema_id AND o.relkind IN (''r'', ''S'')
+  LOOP
+    IF old.kind = ''r'' THEN
+      -- Build the indexes after the copy. That takes half as long as updating them row by row, and all calls are blocked
+      -- meanwhile.
+      indexes := ''{}'';
+      FOR index IN
+        SELECT
+          CASE WHEN c.oid IS NULL THEN format(''DROP INDEX \x25s'', i.indexrelid::regclass)
+            ELSE format(''ALTER TABLE \x25s DROP CONSTRAINT \x25I'', old.successor, c.conname) END AS removal,
+          pg_get_indexdef(i.indexrelid) || CASE WHEN c.oid IS NULL THEN ''''
+            ELSE format(''; ALTER TABLE \x25s ADD CONSTRAINT \x25I PRIMARY KEY USING INDEX \x252\x24I'', old.successor, c.conname) END AS making
+        FROM pg_catalog.pg_index i LEFT JOIN pg_catalog.pg_constraint c ON c.conindid = i.indexrelid
+        WHERE i.indrelid = old.successor
+      LOOP
+        EXECUTE index.removal;
+        indexes := indexes || index.making;
+      END LOOP;
+      EXECUTE format(''INSERT INTO \x25s (\x25s) SELECT \x252\x24s FROM \x253\x24s'', old.successor, old.columns, old.relation);
+      FOREACH making IN ARRAY indexes LOOP
+        EXECUTE making;
+      END LOOP;
+    ELSE
+      EXECUTE format(''SELECT setval(\x25L, s.last_value, s.is_called) FROM \x25s s'', old.successor, old.relation);
+    END IF;
+    -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
+    IF current_setting(''alkstore.as_extension'', true) = ''on'' THEN
+      -- After a restore or pg_upgrade, the schema''s owner may not own the extension.
+      PERFORM set_config(''role'', current_setting(''alkstore.extension_role''), true);
+      EXECUTE format(''ALTER EXTENSION alkstore DROP \x25s \x25s'', CASE old.kind WHEN ''r'' THEN ''TABLE'' ELSE ''SEQUENCE'' END, old.relation);
+      PERFORM set_config(''role'', owner_role, true);
+    END IF;
+  END LOOP;
+
+  -- DROP TABLE silently removes a table''s triggers, policies, publication entries, extended statistics and indexes. Fail if an
+  -- old table has any of these, other than the indexes that its replacement also has.
+  SELECT string_agg(DISTINCT pg_describe_object(d.classid, d.objid, 0), E''\x5cn'') INTO obstacles
+  FROM pg_catalog.pg_class o JOIN pg_catalog.pg_depend d ON d.refclassid = ''pg_class''::regclass AND d.refobjid = o.oid
+  LEFT JOIN pg_catalog.pg_class i ON d.classid = ''pg_class''::regclass AND i.oid = d.objid AND i.relkind = ''i''
+  WHERE o.relnamespace = schema_id AND starts_with(o.relname, ''_old_'') AND o.relkind = ''r'' AND (
+    d.classid IN (''pg_trigger''::regclass, ''pg_policy''::regclass, ''pg_publication_rel''::regclass, ''pg_statistic_ext''::regclass)
+    OR NOT EXISTS (
+      SELECT FROM pg_catalog.pg_class n WHERE n.relnamespace = schema_id AND ''_old_'' || n.relname = i.relname) AND i.oid IS NOT NULL);
+  IF obstacles IS NOT NULL THEN
+    RAISE dependent_objects_still_exist USING DETAIL = obstacles;
+  END IF;
+  FOR old IN
+    SELECT ''ROUTINE'' AS kind, string_agg(p.oid::regprocedure::text, '', '') AS names FROM pg_catalog.pg_proc p
+    WHERE p.pronamespace = schema_id AND starts_with(p.proname, ''_old_'') HAVING count(*) > 0
+    UNION ALL
+    SELECT ''TABLE'', string_agg(c.oid::regclass::text, '', '') FROM pg_catalog.pg_class c
+    WHERE c.relnamespace = schema_id AND starts_with(c.relname, ''_old_'') AND c.relkind = ''r'' HAVING count(*) > 0
+  LOOP
+    EXECUTE format(''DROP \x25s \x25s'', old.kind, old.names);
+  END LOOP;
+EXCEPTION WHEN dependent_objects_still_exist THEN
+  GET STACKED DIAGNOSTICS obstacles = PG_EXCEPTION_DETAIL;
+  RAISE EXCEPTION ''cannot upgrade because other objects depend on alkstore''''s internal objects: \x25'', replace(replace(obstacles, ''_old_'', ''''), E''\x5cn'', ''; '')
+    USING ERRCODE = ''dependent_objects_still_exist'', HINT = ''Nothing was changed. Drop the dependent objects and run the upgrade again.'';
+END \x24\x24;
+
 -- Upgrade step for roles that were granted single functions and views. core/upgraded.sql restores what they had, and this step
 -- adds the objects that later releases need for the same work.
 DO \x24\x24
@@ -16068,67 +16153,20 @@ BEGIN
   END LOOP;
 END \x24\x24;
 
--- The last step of an upgrade copies the rows of the tables that were renamed to _old_* into their replacements, restores the
--- privileges that core/upgrade.sql saved, and drops the _old_* objects. It does nothing in a new installation.
+-- The last step of an upgrade or repair checks the sequences, and restores the privileges that core/upgrade.sql saved. It does
+-- nothing in a new installation.
 --
--- Nothing is dropped with CASCADE, so a user''s object that depends on an old one fails the upgrade instead of disappearing.
---
--- Changes: the replaced tables and sequences, and privileges.
+-- Changes: the sequences, and privileges.
 -- Locks: relies on the table locks that core/upgrade.sql took.
 DO \x24\x24
 DECLARE
   schema_id regnamespace := to_regnamespace(''@alkstore@'');
-  old record;
   given record;
-  index record;
-  indexes text[] := ''{}'';
-  making text;
-  obstacles text;
-  owner_role text := current_setting(''role'');
 BEGIN
   PERFORM set_config(''alkstore.installing'', '''', true);
   IF current_setting(''alkstore.upgrade_from'') = '''' THEN
     RETURN;
   END IF;
-  FOR old IN
-    SELECT o.oid::regclass AS relation, n.oid::regclass AS successor, o.relkind AS kind, (
-      SELECT string_agg(quote_ident(c.attname), '', '')
-      FROM pg_catalog.pg_attribute c JOIN pg_catalog.pg_attribute k ON k.attrelid = n.oid AND k.attname = c.attname
-      WHERE c.attrelid = o.oid AND c.attnum > 0 AND NOT c.attisdropped) AS columns
-    FROM pg_catalog.pg_class o JOIN pg_catalog.pg_class n ON ''_old_'' || n.relname = o.relname AND n.relnamespace = schema_id
-    WHERE o.relnamespace = schema_id AND o.relkind IN (''r'', ''S'')
-  LOOP
-    IF old.kind = ''r'' THEN
-      -- Build the indexes after the copy. That takes half as long as updating them row by row, and all calls are blocked
-      -- meanwhile.
-      indexes := ''{}'';
-      FOR index IN
-        SELECT
-          CASE WHEN c.oid IS NULL THEN format(''DROP INDEX \x25s'', i.indexrelid::regclass)
-            ELSE format(''ALTER TABLE \x25s DROP CONSTRAINT \x25I'', old.successor, c.conname) END AS removal,
-          pg_get_indexdef(i.indexrelid) || CASE WHEN c.oid IS NULL THEN ''''
-            ELSE format(''; ALTER TABLE \x25s ADD CONSTRAINT \x25I PRIMARY KEY USING INDEX \x252\x24I'', old.successor, c.conname) END AS making
-        FROM pg_catalog.pg_index i LEFT JOIN pg_catalog.pg_constraint c ON c.conindid = i.indexrelid
-        WHERE i.indrelid = old.successor
-      LOOP
-        EXECUTE index.removal;
-        indexes := indexes || index.making;
-      END LOOP;
-      EXECUTE format(''INSERT INTO \x25s (\x25s) SELECT \x252\x24s FROM \x253\x24s'', old.successor, old.columns, old.relation);
-      FOREACH making IN ARRAY indexes LOOP
-        EXECUTE making;
-      END LOOP;
-    ELSE
-      EXECUTE format(''SELECT setval(\x25L, s.last_value, s.is_called) FROM \x25s s'', old.successor, old.relation);
-    END IF;
-    -- Remove the old object from the extension, which would otherwise keep it in its list of tables to dump.
-    IF current_setting(''alkstore.as_extension'', true) = ''on'' THEN
-      -- After a restore or pg_upgrade, the schema''s owner may not own the extension.
-      PERFORM set_config(''role'', current_setting(''alkstore.extension_role''), true);
-      EXECUTE format(''ALTER EXTENSION alkstore DROP \x25s \x25s'', CASE old.kind WHEN ''r'' THEN ''TABLE'' ELSE ''SEQUENCE'' END, old.relation);
-      PERFORM set_config(''role'', owner_role, true);
-    END IF;
-  END LOOP;
 
   -- Record the origin of existing numbers at once, because the next backup may be taken before the next enqueue.
   PERFORM @alkstore@._skip_lost_numbers()
@@ -16190,33 +16228,7 @@ BEGIN
     PERFORM @alkstore@._grant(given.role, given.kind);
   END LOOP;
   PERFORM @alkstore@._grant_tables();
-
-  -- DROP TABLE silently removes a table''s triggers, policies, publication entries, extended statistics and indexes. Fail if an
-  -- old table has any of these, other than the indexes that its replacement also has.
-  SELECT string_agg(DISTINCT pg_describe_object(d.classid, d.objid, 0), E''\x5cn'') INTO obstacles
-  FROM pg_catalog.pg_class o JOIN pg_catalog.pg_depend d ON d.refclassid = ''pg_class''::regclass AND d.refobjid = o.oid
-  LEFT JOIN pg_catalog.pg_class i ON d.classid = ''pg_class''::regclass AND i.oid = d.objid AND i.relkind = ''i''
-  WHERE o.relnamespace = schema_id AND starts_with(o.relname, ''_old_'') AND o.relkind = ''r'' AND (
-    d.classid IN (''pg_trigger''::regclass, ''pg_policy''::regclass, ''pg_publication_rel''::regclass, ''pg_statistic_ext''::regclass)
-    OR NOT EXISTS (
-      SELECT FROM pg_catalog.pg_class n WHERE n.relnamespace = schema_id AND ''_old_'' || n.relname = i.relname) AND i.oid IS NOT NULL);
-  IF obstacles IS NOT NULL THEN
-    RAISE dependent_objects_still_exist USING DETAIL = obstacles;
-  END IF;
-  FOR old IN
-    SELECT ''ROUTINE'' AS kind, string_agg(p.oid::regprocedure::text, '', '') AS names FROM pg_catalog.pg_proc p
-    WHERE p.pronamespace = schema_id AND starts_with(p.proname, ''_old_'') HAVING count(*) > 0
-    UNION ALL
-    SELECT ''TABLE'', string_agg(c.oid::regclass::text, '', '') FROM pg_catalog.pg_class c
-    WHERE c.relnamespace = schema_id AND starts_with(c.relname, ''_old_'') AND c.relkind = ''r'' HAVING count(*) > 0
-  LOOP
-    EXECUTE format(''DROP \x25s \x25s'', old.kind, old.names);
-  END LOOP;
   PERFORM set_config(''lock_timeout'', current_setting(''alkstore.callers_lock_timeout''), true);
-EXCEPTION WHEN dependent_objects_still_exist THEN
-  GET STACKED DIAGNOSTICS obstacles = PG_EXCEPTION_DETAIL;
-  RAISE EXCEPTION ''cannot upgrade because other objects depend on alkstore''''s internal objects: \x25'', replace(replace(obstacles, ''_old_'', ''''), E''\x5cn'', ''; '')
-    USING ERRCODE = ''dependent_objects_still_exist'', HINT = ''Nothing was changed. Drop the dependent objects and run the upgrade again.'';
 END \x24\x24;
 \x24alkstore_body\x24];
   part text;

@@ -117,14 +117,6 @@ UPDATE main.sqlite_sequence SET name = '__alkstore_enqueue' WHERE name = 'alksto
 --> statement-breakpoint
 DROP TABLE main.alkstore_enqueue;
 --> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_check_job;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_check_ttl;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_due_boundary;
---> statement-breakpoint
-DROP VIEW IF EXISTS main.__alkstore_swept_with;
---> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_acquire_lock;
 --> statement-breakpoint
 DROP VIEW IF EXISTS main.__alkstore_active_tenants_of;
@@ -700,6 +692,14 @@ DROP TRIGGER IF EXISTS main.__alkstore_key_new;
 DROP TRIGGER IF EXISTS main.__alkstore_key_notice;
 --> statement-breakpoint
 DROP TRIGGER IF EXISTS main.__alkstore_key_related;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_check_job;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_check_ttl;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_due_boundary;
+--> statement-breakpoint
+DROP VIEW IF EXISTS main.__alkstore_swept_with;
 --> statement-breakpoint
 CREATE VIEW IF NOT EXISTS __alkstore_clock(now, rounded_up) AS SELECT unixepoch(), unixepoch() + 1;
 --> statement-breakpoint

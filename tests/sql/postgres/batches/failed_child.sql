@@ -319,6 +319,8 @@ SELECT pg_temp.verdict('[add-children] always is kept for children that are adde
 
 SELECT pg_temp.fresh();
 SELECT alkstore.enqueue('p', '1');
+SELECT alkstore.add_children('p', 1, 'c', '{}', always => false);
+SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.batches $$);
 SELECT alkstore.add_children('p', 1, 'c', '{}', always => true);
 SELECT pg_temp.expect($$ SELECT job_id, total FROM alkstore.batches $$, '1|0');
 SELECT pg_temp.expect($$ SELECT job_id FROM alkstore.claim('p', 'w', 9) $$, '1');

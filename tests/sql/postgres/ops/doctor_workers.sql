@@ -78,6 +78,10 @@ SELECT pg_temp.expect($$ SELECT subject, detail FROM alkstore.doctor WHERE findi
 SELECT pg_temp.advance(104);
 SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 0);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
+SELECT alkstore.enqueue(queue => 'q', payload => '1');
+SELECT alkstore.claim(queue => 'q', worker_id => 'w');
+SELECT alkstore.heartbeat(queue => 'q', job_id => 3, attempt => 1, extend_s => 60);
+SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE finding = 'silent worker' $$, '0');
 SELECT pg_temp.verdict('[doctor] silent worker: claims that miss a heartbeat while another process checks in with their worker ID');
 
 SELECT pg_temp.fresh();
@@ -171,6 +175,9 @@ SELECT alkstore.check_in(worker_id => 'w', queue => 'q', handlers => 2, busy => 
 SELECT alkstore.check_in(worker_id => 'w', queue => 'r', handlers => 2, busy => 1);
 SELECT pg_temp.expect($$ SELECT count(*) FROM alkstore.doctor WHERE subject = 'q' $$, '0');
 SELECT pg_temp.advance(1);
+SELECT alkstore.enqueue(queue => 'r', payload => '1');
+SELECT alkstore.claim(queue => 'r', worker_id => 'v');
+SELECT alkstore.check_in(worker_id => 'v', queue => 'q', handlers => 1, busy => 1);
 SELECT pg_temp.expect($$ SELECT severity, finding, detail FROM alkstore.doctor WHERE subject = 'q' $$,
   'notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 s');
 SELECT alkstore.set_limit(queue => 'q', concurrency => 1);

@@ -450,6 +450,9 @@ SELECT job_id FROM alkstore_claimed;
 
 -- [add-children] a job with always and no children runs, and its empty batch ends with it
 INSERT INTO alkstore_enqueue(queue, payload) VALUES ('p', '1');
+INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('p', 1, 0);
+SELECT job_id FROM alkstore_batches;
+--> (no rows)
 INSERT INTO alkstore_add_children(queue, job_id, always) VALUES ('p', 1, 1);
 SELECT job_id, total FROM alkstore_batches;
 --> 1|0

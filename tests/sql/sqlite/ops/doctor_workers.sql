@@ -78,6 +78,11 @@ UPDATE test_clock SET now = now + 104;
 INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'q', 2, 0);
 SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
 --> 0
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('q', '1');
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('q', 'w');
+INSERT INTO alkstore_heartbeat(queue, job_id, attempt, extend_s) VALUES ('q', 3, 1, 60);
+SELECT count(*) FROM alkstore_doctor WHERE finding = 'silent worker';
+--> 0
 
 -- [doctor] a worker without check-ins or without claims is not silent
 INSERT INTO alkstore_enqueue(queue, payload, visibility_timeout_s) VALUES ('q', '1', 90000);
@@ -175,6 +180,9 @@ INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('w', 'r'
 SELECT count(*) FROM alkstore_doctor WHERE subject = 'q';
 --> 0
 UPDATE test_clock SET now = now + 1;
+INSERT INTO alkstore_enqueue(queue, payload) VALUES ('r', '1');
+INSERT INTO alkstore_claim(queue, worker_id) VALUES ('r', 'v');
+INSERT INTO alkstore_check_in(worker_id, queue, handlers, busy) VALUES ('v', 'q', 1, 1);
 SELECT severity, finding, detail FROM alkstore_doctor WHERE subject = 'q';
 --> notice|falls behind|46 seconds behind: 1 job is ready to run; all handlers (--concurrency) are busy, and job 1 has run the longest, for 56 s
 INSERT INTO alkstore_set_limit(queue, concurrency) VALUES ('q', 1);
