@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import time
 from collections.abc import Callable, Iterable
-from contextlib import nullcontext
 from dataclasses import replace
 from datetime import datetime
 from functools import partial
@@ -13,6 +12,7 @@ from typing import Any
 from ...._calls.arguments import short_repr, sized_name, split_tenant
 from ...._calls.chunks import pause_after
 from ...._calls.reserved import ARGS_KEY, HINTS_KEY, KWARGS_KEY, TASK_KEY
+from ...._engines.blocks import find_block
 from ....errors import InvalidOption, InvalidPayload
 from ..declarations import queue_of
 from ..enqueue.producer import PreparedCall, Producer
@@ -48,13 +48,14 @@ class ScheduleRepair:
     def run(self) -> int:
         """Validate all repairs, then make them. Returns their number."""
         plans = [(old, self._repaired(old, stored)) for old, stored in self._old.stored()]
-        count, since, own_tx = 0, time.monotonic(), self._new.tx
-        for old, new in plans:
-            if new is None:
-                continue
-            with optional_transaction(self._store) if own_tx is None else nullcontext(own_tx) as tx:
+        changes = [(old, new) for old, new in plans if new is not None]
+        if self._new.tx is not None or find_block(self._store):
+            return sum(self._replace(old, new, self._new.tx) for old, new in changes)
+        count, since = 0, time.monotonic()
+        for old, new in changes:
+            with optional_transaction(self._store) as tx:
                 count += self._replace(old, new, tx)
-            if own_tx is None and (writing_s := time.monotonic() - since) > WRITING_S:
+            if (writing_s := time.monotonic() - since) > WRITING_S:
                 time.sleep(pause_after(self._store._calls, writing_s))
                 since = time.monotonic()
         return count

@@ -203,14 +203,16 @@ def test_a_repair_waits_for_an_open_transaction(store, version, call, pauses):
     assert [each.paused for each in new.get_schedules()] == pauses
 
 
-def test_a_repair_can_select_a_tenant_and_roll_back_with_a_transaction(store, version):
+@pytest.mark.parametrize("passes_tx", [True, False])
+def test_a_repair_can_select_a_tenant_and_roll_back_with_a_transaction(store, version, passes_tx):
     if store._engine.is_router:
         pytest.skip("a router has no transactions")
     (_, old), (app, new) = version(), version(name="summary")
     for key in (1, 2):
         old.using(tenant=key).schedule(key, HOURLY, key)
     with suppress(KeyError), app.store.transaction() as tx:
-        assert new.using(tx=tx, tenant=2).repair_schedules(old_name="report") == 1
+        task = new.using(tx=tx) if passes_tx else new
+        assert task.using(tenant=2).repair_schedules(old_name="report") == 1
         raise KeyError
     assert (len(old.get_schedules()), new.get_schedules()) == (2, [])
 
