@@ -6,9 +6,6 @@ from . import Call, Calls, Rows
 from .reserved import TENANT_MARK
 from .views import select
 
-# For a plain psycopg connection, because a role without grants cannot open a store.
-ROLE_AND_QUOTED_NAME = "SELECT current_user::text, quote_ident(%s)"
-
 # A refused call would log an error on the server, and would reveal only one privilege at a time.
 _DENIED = """
     SELECT current_user::text, $1::text::regnamespace::text, ARRAY(
