@@ -1,4 +1,4 @@
-"""Audit checks for the concurrency and rate limits of queues, and those that tenants inherit.
+"""Audit checks for the limits of queues, which cover their tenants, and those of each tenant.
 
 Only claims that certainly committed are counted, and only while they were certainly valid. A queue
 that stalls is reported by the other checks, because its jobs remain after the drain. A queue that
@@ -12,7 +12,7 @@ from collections import Counter
 from collections.abc import Iterator
 from typing import Any
 
-from tests.model.tenants import is_tenant
+from tests.model.tenants import base_queue, is_tenant
 from tests.torture.database import LIMITS
 from tests.torture.history import Claim, History, Job
 
@@ -23,12 +23,12 @@ def findings(history: History, final: dict[str, Any], stats: Counter[str]) -> It
             (job, claim)
             for job in history.jobs.values()
             for claim in job.claims
-            if job.queue == queue and claim.call.happened
+            if queue in (job.queue, base_queue(job.queue)) and claim.call.happened
         ]
         stats["claims of tenants" if is_tenant(queue) else "limited claims"] += len(claims)
         expected = concurrency or math.inf
         if concurrency:
-            yield from check_concurrency(history, claims, concurrency, stats)
+            yield from check_concurrency(history, queue, claims, concurrency, stats)
         if rate and per_s:
             share = math.ceil(rate / per_s)
             expected = min(expected, share)
@@ -47,7 +47,11 @@ def check_rate(queue: str, seconds: Counter[int], allowed: int, length_s: int) -
 
 
 def check_concurrency(
-    history: History, claims: list[tuple[Job, Claim]], concurrency: int, stats: Counter[str]
+    history: History,
+    queue: str,
+    claims: list[tuple[Job, Claim]],
+    concurrency: int,
+    stats: Counter[str],
 ) -> Iterator[str]:
     """Count the valid claims at each time at which a claim returned.
 
@@ -61,7 +65,7 @@ def check_concurrency(
         stats["claims of the last slot"] += len(valid) == concurrency
         if len(valid) > concurrency:
             ids = [job.id for job, _ in valid]
-            yield f"jobs {ids} of queue {newest[0].queue} were claimed at once, at {timestamp}"
+            yield f"jobs {ids} of queue {queue} were claimed at once, at {timestamp}"
 
 
 def is_still_valid(history: History, job: Job, claim: Claim, timestamp: float) -> bool:

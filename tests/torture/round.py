@@ -184,9 +184,9 @@ class Round(FaultInjector):
 
     def measure_allowances(self, driver: Driver) -> dict[str, int]:
         """Return how many jobs one claim gets from each limited queue once the queue is idle."""
-        self.move_clock(1000)
         allowances = {}
         for queue in LIMITS:
+            self.move_clock(1000)  # A tenant shares its base queue's slots and rate.
             ids = driver.enqueue_batch(queue, ["0"] * 10, {"priority": None})
             allowances[queue] = len(driver.claim(queue, "probe", len(ids)))
             for id in ids:

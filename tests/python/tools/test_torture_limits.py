@@ -114,10 +114,17 @@ def test_claims_in_consecutive_seconds(
 
 
 def test_a_tenant_above_its_inherited_concurrency_is_found(scenario: Scenario) -> None:
-    claim_new_jobs(scenario, 3)  # These use the base queue's own slots.
     claim_new_jobs(scenario, 3, "slots/tenant=x")
     assert cancel_all(scenario) == [
-        f"jobs [4, 5, 6] of queue slots/tenant=x were claimed at once, at {NOW + 7.25}"
+        f"jobs [1, 2, 3] of queue slots/tenant=x were claimed at once, at {NOW + 3.25}"
+    ]
+
+
+def test_a_tenant_counts_toward_its_base_queues_concurrency(scenario: Scenario) -> None:
+    claim_new_jobs(scenario, 2)
+    claim_new_jobs(scenario, 2, "slots/tenant=x")
+    assert cancel_all(scenario) == [
+        f"jobs [1, 2, 3, 4] of queue slots were claimed at once, at {NOW + 5.25}"
     ]
 
 
