@@ -64,6 +64,11 @@ def in_thread(handler):
     return call
 
 
+async def wait_forever():
+    """Wait on a timer. The garbage collector destroys a task that nothing can wake."""
+    await asyncio.sleep(3600)
+
+
 def assert_stalls(worker, caplog):
     worker.join()
     assert isinstance(worker.error, WorkerStalled)
@@ -136,7 +141,7 @@ def test_a_cancelled_coroutines_leftover_task_counts(local, gate, caplog, impati
     async def hold(job):
         async with AsyncStore(local).lock("nightly", ttl_s=600):
             gate.begun.append(job.id)
-            await asyncio.Event().wait()
+            await wait_forever()
 
     async def handler(job):
         await asyncio.shield(hold(job))
@@ -152,7 +157,7 @@ def test_a_cancelled_coroutines_leftover_task_counts(local, gate, caplog, impati
 def test_the_lock_of_an_async_store_counts(local, caplog, impatient, monkeypatch):
     async def hold():
         async with AsyncStore(local).lock("nightly", ttl_s=600):
-            await asyncio.Event().wait()
+            await wait_forever()
 
     async def handler(job):
         await asyncio.shield(hold())
