@@ -147,7 +147,9 @@ def test_a_limited_claim_looks_up_its_limit_by_name_once(session: Session, claim
     session.run("SELECT alkstore.set_limit('q', concurrency => 10, rate => 1000)")
     # Ten claims get a job, and two find no free slot.
     scans = [counted(session, "numscans", "^_queue_limit", claim) for _ in range(12)]
-    assert scans == [2] * 12  # The other lookup is for the row of a shared limit.
+    # A base queue's shared name is NULL. That lookup reads nothing, but older servers count it.
+    of_null = "SELECT * FROM alkstore._find_limit((SELECT NULL::text))"
+    assert scans == [1 + counted(session, "numscans", "^_queue_limit", of_null)] * 12
     assert session.run("SELECT slots_in_use FROM alkstore.limit_usage") == [(10,)]
 
 
