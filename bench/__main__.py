@@ -3,8 +3,6 @@
 Every module in this folder is a benchmark with a `main()`. `harness/` has the code that they share.
 """
 
-from __future__ import annotations
-
 import ast
 import sys
 from importlib import import_module

@@ -9,8 +9,6 @@ password. It installs the peers into build/peers, and needs Linux, Redis and an 
 of all rows rewrites its table in docs/performance.md.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

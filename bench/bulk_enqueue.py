@@ -5,8 +5,6 @@
 The server's time is that of the connection's backend, and includes the commit.
 """
 
-from __future__ import annotations
-
 import time
 from contextlib import closing
 from functools import partial

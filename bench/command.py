@@ -8,8 +8,6 @@ Start-up is not measured. A run of all rows on both engines rewrites its table i
 docs/performance.md.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from contextlib import suppress

@@ -17,8 +17,6 @@ and ten rounds even if time runs out, and also writes its results into bench/REA
 It needs Linux, 10 GB of disk space and an idle machine.
 """
 
-from __future__ import annotations
-
 import os
 import time
 from collections import defaultdict

@@ -8,8 +8,6 @@ Each round drains most of a new backlog with pgbench, and the contestants take t
 not wait for the disk. With `--held`, an open transaction keeps all dead rows from being removed.
 """
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from functools import partial
 from itertools import product

@@ -3,8 +3,6 @@
 python -m bench connections    # a few seconds
 """
 
-from __future__ import annotations
-
 import sqlite3
 import time
 from collections.abc import Callable, Iterator

@@ -9,8 +9,6 @@ and compiling templates. Times are medians, and CPU time includes the server's.
 `--seed` only creates a SQLite file with this data and a stopped clock, for `alkstore web`.
 """
 
-from __future__ import annotations
-
 import json
 import random
 import sqlite3

@@ -7,8 +7,6 @@ It installs the peers into build/peers, and needs Linux and an idle machine. It 
 into docs/performance.md, which also states each side's settings.
 """
 
-from __future__ import annotations
-
 from functools import partial
 
 from bench.comparison import installation

@@ -6,8 +6,6 @@ One libpq client waits for each prepared call. Commits do not wait for the disk,
 the same time to both.
 """
 
-from __future__ import annotations
-
 import time
 from statistics import median
 

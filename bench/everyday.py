@@ -10,8 +10,6 @@ results are saved in build/bench after every round. A run of all sections on bot
 rewrites its part of bench/README.md.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator, Sequence
 from contextlib import ExitStack

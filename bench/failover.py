@@ -7,8 +7,6 @@ either refuses connections or does not respond. The producer retries every 10 ms
 failure to the next enqueued job, and to the end of `pg_ctl promote`, which polls every 100 ms.
 """
 
-from __future__ import annotations
-
 import time
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import suppress

@@ -9,8 +9,6 @@ medians of alternating runs. The last columns show the searches that have to rea
 `--work-only` skips everything that is timed.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from contextlib import ExitStack

@@ -6,8 +6,6 @@ Most rows compare an operation with a baseline, in new processes and in interlea
 Django project has the apps auth, contenttypes and sessions, and no middleware.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 import subprocess

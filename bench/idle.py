@@ -5,8 +5,6 @@
 The workers run side by side with default options, each on its own database.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

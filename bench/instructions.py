@@ -6,8 +6,6 @@ Each call is a prepared statement in its own transaction, in a backend that runs
 so the machine's load does not affect the result. The servers are pinned builds from PyPI.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import zipfile

@@ -3,8 +3,6 @@
 python -m bench key-pause        # about 20 seconds
 """
 
-from __future__ import annotations
-
 import time
 from argparse import ArgumentParser
 from itertools import pairwise

@@ -6,8 +6,6 @@ Workers poll only once a minute, so a lost wake-up notification would show in th
 on both engines rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import time
 from multiprocessing.queues import SimpleQueue

@@ -6,8 +6,6 @@
 A complete run rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import time

@@ -8,8 +8,6 @@ package's figure by the peer's in the same round. CPU time is that of the worker
 It writes its table into docs/performance.md.
 """
 
-from __future__ import annotations
-
 import sys
 import time
 from collections.abc import Callable

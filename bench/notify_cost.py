@@ -8,8 +8,6 @@ spreads those jobs over 50 tenants, for three idle workers. Each round runs ever
 alkstore.notify on and off.
 """
 
-from __future__ import annotations
-
 import signal
 import time
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 python -m bench old-snapshot    # about a minute
 """
 
-from __future__ import annotations
-
 from statistics import mean
 
 import psycopg

@@ -7,8 +7,6 @@ The baseline is a database in which no queue has settings. Each call is a prepar
 own transaction. A run without options rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator, Sequence
 from contextlib import closing

@@ -5,8 +5,6 @@
 It installs Huey into build/peers. Both queues run on the same interpreter. It needs two idle cores.
 """
 
-from __future__ import annotations
-
 import subprocess
 from functools import partial
 

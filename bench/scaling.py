@@ -7,8 +7,6 @@ directly on one of the shards. `--citus` adds a coordinator on which alkstore an
 installed. It prints the tables of docs/operations/router.md.
 """
 
-from __future__ import annotations
-
 import json
 import sys
 import time

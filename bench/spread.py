@@ -6,8 +6,6 @@ It enqueues, claims and acks jobs of 1,000 tenants through a router, one in each
 tenants once for each pass. The figures are counts from pg_stat_statements on the shards.
 """
 
-from __future__ import annotations
-
 import sys
 
 import psycopg

@@ -7,8 +7,6 @@ enqueue jobs. They also read 100 events at a random offset of a long stream, 100
 table, and the last 100 events of the long stream and of a stream with 1,000 events.
 """
 
-from __future__ import annotations
-
 import alkstore
 from bench.harness import options, pgbench, report
 from bench.harness.rounds import Figures, interleave, ratio

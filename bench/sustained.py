@@ -9,8 +9,6 @@ bench/README.md is then rewritten from all saved results with the same options, 
 contestants can run in separate invocations.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import time

@@ -5,8 +5,6 @@
 A run on both engines with the default number of tenants rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import time
 from collections import Counter, defaultdict

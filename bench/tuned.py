@@ -7,8 +7,6 @@ This is a small part of `python -m bench compare`, with the same programs and me
 Linux and an idle machine, and writes its table into docs/performance.md.
 """
 
-from __future__ import annotations
-
 from bench.compare import FULL, HEADLINE_ROUNDS, QUICK
 from bench.comparison import installation
 from bench.comparison.contestant import Contestant

@@ -5,8 +5,6 @@
 A run on both engines rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import asyncio
 import multiprocessing
 import statistics

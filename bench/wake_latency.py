@@ -16,8 +16,6 @@ unrelated commits a second. The load average and the enqueue time show how busy 
 turn, and with 10,000 more that each have a delayed job.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import signal

@@ -6,8 +6,6 @@ The worker runs in a process of its own. Small jobs come first, so that it is pr
 it can when it reaches the large ones.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 

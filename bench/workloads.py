@@ -8,8 +8,6 @@ Each rate is divided by the rate of plain jobs in the same round. A run of the d
 on both engines rewrites the table in bench/README.md.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

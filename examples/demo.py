@@ -13,8 +13,6 @@ The exit status is 1 if a job was lost, or if a checksum is missing, duplicated 
 Ctrl-C to stop early. The demo removes its jobs and its table when it exits.
 """
 
-from __future__ import annotations
-
 import hashlib
 import itertools
 import multiprocessing

@@ -13,8 +13,6 @@ The program prints a summary and exits with status 1 if that check fails. It use
 database unless ALKSTORE_URL is set. Press Ctrl-C to stop early. It removes its data when it exits.
 """
 
-from __future__ import annotations
-
 import argparse
 import itertools
 import json

@@ -1,7 +1,5 @@
 """Measures workers that are ahead of their queue, while jobs arrive one at a time."""
 
-from __future__ import annotations
-
 import random
 import time
 from collections.abc import Iterator, Sequence

@@ -1,7 +1,5 @@
 """A peer's worker on PostgreSQL, with an empty queue or a backlog."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Draws the results as SVG: a bar chart for each metric, best first, with a line for the range."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from html import escape
 

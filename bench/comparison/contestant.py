@@ -1,7 +1,5 @@
 """The exercises that each peer runs in the comparison."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections.abc import Callable, Iterator

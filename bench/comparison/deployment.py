@@ -1,7 +1,5 @@
 """A peer's producer and its workers with default options, warmed up for a measurement."""
 
-from __future__ import annotations
-
 import time
 from contextlib import ExitStack
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """What the comparison measures."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from bench.peers import Peer

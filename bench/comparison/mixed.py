@@ -1,7 +1,5 @@
 """Compares the waits of jobs of mixed length with those under an ideal scheduler."""
 
-from __future__ import annotations
-
 import heapq
 import itertools
 import time

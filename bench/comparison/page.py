@@ -1,7 +1,5 @@
 """Formats the results of the comparison as Markdown."""
 
-from __future__ import annotations
-
 import inspect
 
 import alkstore

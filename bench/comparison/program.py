@@ -1,7 +1,5 @@
 """Starts a peer's program and sends it the requests of `peers/protocol.py`."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """A temporary Redis server, which is Celery's broker."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import time

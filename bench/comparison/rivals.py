@@ -1,7 +1,5 @@
 """Pairs alkstore's results with those that other queues reached in the same rounds."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from statistics import median
 

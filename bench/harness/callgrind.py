@@ -1,7 +1,5 @@
 """Counts CPU instructions with callgrind, so that the machine's load does not affect a result."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Temporary databases for benchmarks: those of a PostgreSQL server, or SQLite files."""
 
-from __future__ import annotations
-
 import os
 import shutil
 import sqlite3

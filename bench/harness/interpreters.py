@@ -1,7 +1,5 @@
 """Describes the Python that runs a benchmark's programs, and the SQLite that it loads."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 from functools import cache

@@ -4,8 +4,6 @@ The tests' proxy sleeps once for each message, which would add further delay to 
 clients that send several requests without waiting. This one delays every byte by the same time.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import select
 import socket

@@ -1,7 +1,5 @@
 """Runs SQL scripts with pgbench."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Formats results as Markdown, saves them, and writes them into their pages."""
 
-from __future__ import annotations
-
 import os
 import platform
 import re

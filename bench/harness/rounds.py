@@ -1,7 +1,5 @@
 """Interleaved rounds, and the medians and ratios of their results."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Sequence
 from statistics import median
 from typing import NamedTuple, TypeVar

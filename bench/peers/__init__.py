@@ -4,8 +4,6 @@ Each is configured for speed as its documentation advises, and claims 100 jobs a
 The workloads "defaults" and "defaults-…" turn that off.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 CONCURRENCY = 10  # of alkstore's workers, whose other options keep their defaults

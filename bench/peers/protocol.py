@@ -24,8 +24,6 @@ a worker with default options waits in each job.
 `protocol.js` is the equivalent for Node.js.
 """
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 import itertools

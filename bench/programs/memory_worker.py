@@ -1,7 +1,5 @@
 """The worker that `bench/worker_memory.py` measures. It imports nothing but alkstore."""
 
-from __future__ import annotations
-
 import re
 import sys
 from pathlib import Path

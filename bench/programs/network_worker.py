@@ -1,7 +1,5 @@
 """The worker of `python -m bench network`. Prints the share of its handlers that were busy."""
 
-from __future__ import annotations
-
 import asyncio
 import sys
 import time

@@ -3,8 +3,6 @@
 python -m bench.programs.workload fill|work URL WORKLOAD JOBS SECONDS
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

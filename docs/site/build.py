@@ -3,8 +3,6 @@
 Source files that the pages link to are included as pages too, and the installers as downloads.
 """
 
-from __future__ import annotations
-
 import re
 import shutil
 import subprocess

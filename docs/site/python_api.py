@@ -1,7 +1,5 @@
 """Reads the members, docstrings and signatures of the Python API, as its users see them."""
 
-from __future__ import annotations
-
 import ast
 import inspect
 import pkgutil

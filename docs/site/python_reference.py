@@ -3,8 +3,6 @@
 A new public name needs a place in TOPICS. Members of classes are found automatically.
 """
 
-from __future__ import annotations
-
 import inspect
 import pkgutil
 import re

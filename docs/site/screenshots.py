@@ -5,8 +5,6 @@
 They show a sample shop with several problems. Requires Chromium and the Inter font.
 """
 
-from __future__ import annotations
-
 import json
 import tempfile
 from pathlib import Path

@@ -3,8 +3,6 @@
 A `JobHandle` carries this state for them. The binding reads only the fields of its own methods.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any, Literal, NamedTuple, TypeAlias
 

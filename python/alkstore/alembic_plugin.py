@@ -3,8 +3,6 @@
 Alembic 1.18 and later load it at import, in every project of the environment.
 """
 
-from __future__ import annotations
-
 import logging
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """What a handler may be and may raise, and how its locks report to its worker."""
 
-from __future__ import annotations
-
 import inspect
 import sys
 from collections import deque

@@ -1,7 +1,5 @@
 """The records that calls return. Timestamps from the database are in UTC."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from dataclasses import dataclass, field, fields
 from datetime import datetime

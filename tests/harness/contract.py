@@ -1,7 +1,5 @@
 """Reads the clauses of the contract from the pages in docs/contract."""
 
-from __future__ import annotations
-
 import re
 from dataclasses import dataclass
 from pathlib import Path

@@ -9,8 +9,6 @@ The profiler of plpgsql_check is not used: version 2.3.0 crashes the server when
 a string that holds only a comment, as the tests of the doctor's remedies do.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

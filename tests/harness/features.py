@@ -4,8 +4,6 @@ An upgrade step often runs only if a table has rows, so an empty database does n
 names start with "used", and nothing becomes due within a day, so tests can add data of their own.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 It installs packages with sudo, so do not run it elsewhere. It may use only the standard library.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import re

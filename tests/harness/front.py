@@ -1,7 +1,5 @@
 """Sets up a PL/Proxy router over several shards, as docs/operations/router.md describes."""
 
-from __future__ import annotations
-
 import subprocess
 from collections.abc import Sequence
 from pathlib import Path

@@ -6,8 +6,6 @@ That suite still changes, so only `make matrix` may depend on this module. On an
 put a GOPATH with pgx 5 and its dependencies at build/go-sources.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

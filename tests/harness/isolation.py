@@ -6,8 +6,6 @@ PostgreSQL's isolationtester runs each spec in tests/sql/isolation. The output i
 expected/<spec>.out, which --accept overwrites.
 """
 
-from __future__ import annotations
-
 import argparse
 import difflib
 import os

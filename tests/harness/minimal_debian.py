@@ -8,8 +8,6 @@ It shares the network, so packages start no services in it. The tool needs root,
 system afterwards.
 """
 
-from __future__ import annotations
-
 import argparse
 import ast
 import os

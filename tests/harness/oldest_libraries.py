@@ -6,8 +6,6 @@ A directory on PYTHONPATH would not do, because many tests replace that variable
 that they start. The test tools come from the environment that runs this module.
 """
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import sysconfig

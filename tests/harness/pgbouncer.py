@@ -5,8 +5,6 @@ session state or leaks it to another client. With `round_robin=False`, the pool 
 most recently used connection. With `password`, clients must log in as postgres with that password.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import shutil

@@ -5,8 +5,6 @@
 The tests run in a temporary database, in which psql has installed alkstore and pgTAP.
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import re

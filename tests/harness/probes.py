@@ -1,7 +1,5 @@
 """Adds probes to the body of a function: each writes its number to the server log when it runs."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 

@@ -1,7 +1,5 @@
 """Inspects other processes, through /proc or, as on macOS, through ps."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from contextlib import suppress

@@ -18,8 +18,6 @@ requests that execute a statement and the replies to them, so they never catch a
 request that prepares a statement. They do not work with TLS.
 """
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

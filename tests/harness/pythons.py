@@ -4,8 +4,6 @@
 installed, micromamba downloads it from conda-forge into build/.
 """
 
-from __future__ import annotations
-
 import fcntl
 import shutil
 import subprocess

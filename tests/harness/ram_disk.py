@@ -1,7 +1,5 @@
 """Moves temporary files to a RAM disk, where creating databases and calling fsync are cheap."""
 
-from __future__ import annotations
-
 import multiprocessing.util
 import os
 import tempfile

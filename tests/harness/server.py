@@ -10,8 +10,6 @@ server's programs first on PATH. If ALKSTORE_TEST_PG_URL is already set, `run` a
 use that server instead of starting one.
 """
 
-from __future__ import annotations
-
 import argparse
 import hashlib
 import os

@@ -7,8 +7,6 @@ test, and so does the GitHub workflow on macOS, on Windows and with uv's Python.
 use only the portable standard library.
 """
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -8,8 +8,6 @@ that extra. The checks also run on macOS, on Windows and on overloaded machines,
 the portable standard library and measure no speed.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import platform

@@ -6,8 +6,6 @@ SQLite's trace reports each statement of a trigger with the same text that EXPLA
 fails if a statement or error is neither reached nor listed in EXEMPTIONS.
 """
 
-from __future__ import annotations
-
 import re
 import sys
 from collections.abc import Iterable

@@ -11,8 +11,6 @@ The stages run in order, even after a failure. An option applies to the command 
 The output of the last two kinds is printed when they have ended, so that no lines are mixed.
 """
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

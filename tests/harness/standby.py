@@ -1,7 +1,5 @@
 """Runs a PostgreSQL primary with a streaming standby, both copied from a stopped server."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 from collections.abc import Iterator

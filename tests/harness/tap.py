@@ -1,7 +1,5 @@
 """Prints a suite's results as TAP or, if `quiet`, only its failures and a summary."""
 
-from __future__ import annotations
-
 
 def print_result(number: int, title: str, failure: list[str], *, quiet: bool) -> None:
     """Print a test's result. `failure` is empty if it has passed."""

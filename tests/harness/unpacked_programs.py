@@ -4,8 +4,6 @@ Installing these packages would start a web server and a Prometheus server. Unpa
 their scripts, and does not need root.
 """
 
-from __future__ import annotations
-
 import os
 import shutil
 import subprocess

@@ -6,8 +6,6 @@ The first run creates a Wine prefix in build/wine, with Python from conda-forge.
 a new wheel, and afterwards ends the processes of that prefix. Checkouts share nothing.
 """
 
-from __future__ import annotations
-
 import fcntl
 import os
 import platform

@@ -4,8 +4,6 @@ python -m tests.model steps 100000     compare both engines with the reference m
 python -m tests.model inputs 100000    fuzz every argument of every call
 """
 
-from __future__ import annotations
-
 import argparse
 import os
 import sys

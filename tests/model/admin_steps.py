@@ -1,7 +1,5 @@
 """State machine steps for administration: cancel, sweep, revive, discard, pause and resume."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.model.drivers import dispatch

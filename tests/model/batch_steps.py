@@ -1,7 +1,5 @@
 """State machine steps for claim_with_capacity, find_claims and settle_batch."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

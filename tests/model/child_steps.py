@@ -1,7 +1,5 @@
 """State machine steps for parents and their children."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.model.admin_steps import AdminSteps

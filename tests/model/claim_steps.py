@@ -1,7 +1,5 @@
 """State machine steps that claim jobs and settle or extend the claims."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

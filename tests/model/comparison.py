@@ -1,7 +1,5 @@
 """Compares the observable job state of each engine with the model after every step."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

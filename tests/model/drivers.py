@@ -3,8 +3,6 @@
 Both return timestamps as Unix seconds, and jobs as tuples with the columns of the `jobs` view.
 """
 
-from __future__ import annotations
-
 import json
 import sqlite3
 from collections.abc import Callable, Sequence

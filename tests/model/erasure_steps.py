@@ -3,8 +3,6 @@
 Each call is repeated until it is done, because the work of a single call is unspecified.
 """
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.model.machine_base import until_done

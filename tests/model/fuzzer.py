@@ -5,8 +5,6 @@ that fails or reports no effect must change nothing, and no call may store an in
 limit. Values are SQL expressions, so that their types can be wrong too.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections import Counter

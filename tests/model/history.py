@@ -1,7 +1,5 @@
 """The history of attempts and the notices of dead jobs in the reference model."""
 
-from __future__ import annotations
-
 import json
 import re
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """State machine steps for history and notices of dead jobs."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """A job in the reference model, and the properties derived from its fields and the clock."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass, field
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """State machine steps for queue limits."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.model.limits import Settings

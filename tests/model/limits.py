@@ -1,7 +1,5 @@
 """A queue's concurrency and rate limits in the reference model."""
 
-from __future__ import annotations
-
 import math
 from dataclasses import dataclass, field
 from fractions import Fraction

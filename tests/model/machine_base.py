@@ -1,7 +1,5 @@
 """The state that all steps share: the model, the drivers, and the mapping between their IDs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Callable, Sequence
 from functools import wraps

@@ -3,8 +3,6 @@
 Give each new step a weight in MIXED_WEIGHTS. If it adds a feature of jobs, add that to FEATURES.
 """
 
-from __future__ import annotations
-
 import inspect
 from collections import Counter, defaultdict
 from collections.abc import Callable, Sequence

@@ -1,7 +1,5 @@
 """State machine steps that change a pending job: reschedule, set_payload and replace_job."""
 
-from __future__ import annotations
-
 from random import Random
 
 from tests.model.machine_base import KEYS, OUTBOX_QUEUE, MachineBase

@@ -4,8 +4,6 @@ Names match the SQL interface, and timestamps are Unix seconds. An operation tha
 returns False and changes nothing.
 """
 
-from __future__ import annotations
-
 import json
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping

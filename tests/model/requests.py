@@ -1,7 +1,5 @@
 """What the reference model remembers about the numbered claims of one instance on one queue."""
 
-from __future__ import annotations
-
 from dataclasses import dataclass, field
 
 RETENTION_S = 3600

@@ -1,7 +1,5 @@
 """State machine steps for schedules and calendars."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Schedules in the reference model, and the schedule methods of the SQL drivers."""
 
-from __future__ import annotations
-
 from abc import abstractmethod
 from dataclasses import astuple, dataclass, field
 from datetime import UTC, datetime

@@ -1,7 +1,5 @@
 """The state machine that applies random steps to the model and the engines, and compares them."""
 
-from __future__ import annotations
-
 import copy
 from collections.abc import Callable
 from random import Random

@@ -1,7 +1,5 @@
 """A job's status in the reference model."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from tests.model.history import Record

@@ -1,7 +1,5 @@
 """State machine steps that publish to streams and read from them."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Streams in the reference model, and the stream methods of the SQL drivers."""
 
-from __future__ import annotations
-
 import json
 from dataclasses import dataclass
 from typing import Any

@@ -1,7 +1,5 @@
 """State machine steps for tenants. The other steps use tenants' queues in the same runs."""
 
-from __future__ import annotations
-
 from collections import Counter
 from copy import deepcopy
 from random import Random

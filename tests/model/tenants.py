@@ -1,7 +1,5 @@
 """The names of tenants' queues, which are `<queue>/tenant=<tenant>`. The first mark splits one."""
 
-from __future__ import annotations
-
 MARK = "/tenant="
 NOTICE_TENANT = "__alkstore_notices"  # Inherits no limits.
 

@@ -4,8 +4,6 @@ Each promise is a short text, such as `Queue.enqueue(tx)`. What one release's pa
 one's lacks is a break.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterable, Iterator

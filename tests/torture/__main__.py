@@ -11,8 +11,6 @@ With --app, the workload is an App and its workers. It runs as one round, which 
 time is up and every feature has been exercised. --django runs that round with Django tasks.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import random

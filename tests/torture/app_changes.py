@@ -4,8 +4,6 @@ If one change had to wait for another to commit, it has the higher number. The a
 compares numbers instead of times, and its result does not depend on the machine's speed.
 """
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from tests.torture.database import JOB_TABLE, Driver

@@ -1,7 +1,5 @@
 """Joins the log of changes with the journals of the App round."""
 
-from __future__ import annotations
-
 import json
 import math
 import re

@@ -1,7 +1,5 @@
 """The App round: injects faults into an App's clients and workers, and lets the workers finish."""
 
-from __future__ import annotations
-
 import json
 import math
 import time

@@ -3,8 +3,6 @@
 The first argument of a task is a token, which identifies the call that enqueued it.
 """
 
-from __future__ import annotations
-
 import asyncio
 import itertools
 import os

@@ -3,8 +3,6 @@
 Import this module only after prepare_process(), which chooses the version of the process.
 """
 
-from __future__ import annotations
-
 from tests.torture.app_tasks import TASK_OPTIONS, Api, app, is_new_version, run_sync
 
 if is_new_version():

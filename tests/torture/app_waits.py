@@ -5,8 +5,6 @@ status says why. Each observation reads one snapshot and uses the database's clo
 does not depend on the machine's speed.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import Any, NamedTuple

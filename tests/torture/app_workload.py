@@ -1,7 +1,5 @@
 """The processes of the App round: clients that enqueue and administer jobs, and the workers."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import signal

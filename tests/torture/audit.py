@@ -4,8 +4,6 @@ A call with no recorded result may or may not have taken effect. The audit repor
 either outcome would explain. Times are system times, except those in rows from the database.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from dataclasses import dataclass, field

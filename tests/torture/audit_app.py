@@ -4,8 +4,6 @@ A task may still be running after its claim has lapsed. Keys and limits are ther
 claims, including those that stand-ins keep for cancelled jobs, and on the runs that were acked.
 """
 
-from __future__ import annotations
-
 import re
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The App round's checks of batches: waiting, continuations, cancel_batch and the counts."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

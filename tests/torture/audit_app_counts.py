@@ -4,8 +4,6 @@ A killed worker loses its counts, and a lost reply repeats them. Upper bounds th
 on SQLite, where no reply can be lost.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The App round's check of erase_tenant. The other checks show that other tenants lose no job."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 

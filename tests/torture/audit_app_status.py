@@ -4,8 +4,6 @@ A task stores its attempt number as its progress and as its result. The erased t
 left out, because any part of them can be missing.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The App round's checks of time limits, cleanups, the memory limit and at_most_once."""
 
-from __future__ import annotations
-
 import json
 import re
 from collections import Counter

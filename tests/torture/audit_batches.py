@@ -3,8 +3,6 @@
 Without `always`, it dies instead if a child has failed.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 from dataclasses import dataclass, field

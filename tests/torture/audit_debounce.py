@@ -3,8 +3,6 @@
 The same queue has the jobs with an idempotency key, of which exactly one must run for each key.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterator
 

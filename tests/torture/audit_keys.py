@@ -5,8 +5,6 @@ one in which it had certainly started but not finished. Waiting intervals must n
 unique_key, and running intervals must not overlap within a serial_key.
 """
 
-from __future__ import annotations
-
 import math
 from collections import defaultdict
 from collections.abc import Iterable, Iterator

@@ -5,8 +5,6 @@ that stalls is reported by the other checks, because its jobs remain after the d
 has lost only some of its slots is found by a last claim, which must get the whole allowance.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -13,8 +13,6 @@ is excused for a period in which it lost more than `TOLERANCE_S`. Time is lost w
 late or absent, while the proxy holds a request back, and while a caller locks the job's own row.
 """
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator
 from itertools import pairwise

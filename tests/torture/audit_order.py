@@ -8,8 +8,6 @@ On PostgreSQL, a claim may resume scanning where the session's previous claim in
 stopped. That earlier claim may have skipped locked rows, so it must have been uncontended too.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -3,8 +3,6 @@
 Every accepted ack must have exactly one `done` record, and every death exactly one notice.
 """
 
-from __future__ import annotations
-
 import json
 from collections import Counter, defaultdict
 from collections.abc import Iterator

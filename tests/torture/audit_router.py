@@ -3,8 +3,6 @@
 An enqueue without a result may or may not have added a job, so only confirmed jobs are checked.
 """
 
-from __future__ import annotations
-
 import math
 from collections import Counter, defaultdict
 from collections.abc import Iterator

@@ -4,8 +4,6 @@ A client logs a change while it holds the schedule's lock, and a scheduler holds
 adds jobs. The log therefore has both in the order in which they took effect.
 """
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter, defaultdict

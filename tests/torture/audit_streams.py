@@ -1,7 +1,5 @@
 """Audit checks for streams: each consumer processes every event exactly once and in order."""
 
-from __future__ import annotations
-
 import math
 from collections import Counter
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """The base class of the workload processes that use raw SQL."""
 
-from __future__ import annotations
-
 import random
 import sqlite3
 import time

@@ -3,8 +3,6 @@
 The journal names jobs by their tokens, because SQLite reuses the ID of a job that was rolled back.
 """
 
-from __future__ import annotations
-
 import json
 from contextlib import nullcontext
 from pathlib import Path

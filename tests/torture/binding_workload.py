@@ -4,8 +4,6 @@ One Worker uses threads, and another uses child processes.
 Each handler run is journaled when it starts and when it ends. Its behavior is chosen at random.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import random
@@ -54,7 +52,7 @@ class BindingProcess:
         while True:
             try:
                 return alkstore.open(self.url, busy_timeout_s=self.rng.choice((0.5, 5)))
-            except (alkstore.Unavailable, alkstore.Busy):
+            except alkstore.Unavailable, alkstore.Busy:
                 time.sleep(0.1)
 
     def call(self, name: str, action: Callable[[], Any], job: JobHandle, *more: Any) -> Any:

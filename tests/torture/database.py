@@ -1,7 +1,5 @@
 """Test tables, connections and error classification for the database under test."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -3,8 +3,6 @@
 Each key is in use for only one second, so that a round has many last payloads to check.
 """
 
-from __future__ import annotations
-
 import json
 import time
 

@@ -1,7 +1,5 @@
 """The faults that a round injects into its processes and its database."""
 
-from __future__ import annotations
-
 import os
 import random
 import signal

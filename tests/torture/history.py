@@ -1,7 +1,5 @@
 """Reconstructs the history of each job, and bounds on the database clock, from the journals."""
 
-from __future__ import annotations
-
 import json
 import math
 from bisect import bisect_right

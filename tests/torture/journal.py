@@ -5,8 +5,6 @@ entry is appended as a whole line in a single write. No fsync is needed, because
 only processes, never the machine.
 """
 
-from __future__ import annotations
-
 import itertools
 import json
 import math

@@ -3,8 +3,6 @@
 Each fault is journaled as a "fault" call, whose result is true if the fault took effect.
 """
 
-from __future__ import annotations
-
 import itertools
 import threading
 import time

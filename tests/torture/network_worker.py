@@ -11,8 +11,6 @@ is the plan for its handler:
              file GATE.open, the file that opens all gates, or a later attempt in its process
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import os

@@ -6,8 +6,6 @@ Workers are restarted whenever they die, until the queue is empty. All poison jo
 should end up in the dead-letter queue.
 """
 
-from __future__ import annotations
-
 import argparse
 import random
 import subprocess

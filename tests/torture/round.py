@@ -1,7 +1,5 @@
 """One round of the torture test: injects faults into the workload, then drains the queues."""
 
-from __future__ import annotations
-
 import math
 import time
 from contextlib import closing, suppress

@@ -6,8 +6,6 @@ Each of two routers has an `alkstore worker`, and the producers use both routers
 `audit_router` has findings, the journals and logs are kept, and the exit status is 1.
 """
 
-from __future__ import annotations
-
 import itertools
 import os
 import random

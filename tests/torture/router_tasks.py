@@ -1,7 +1,5 @@
 """The App of the router scenario. Its task journals each run, and returns its token."""
 
-from __future__ import annotations
-
 import os
 import time
 from functools import cache

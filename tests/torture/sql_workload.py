@@ -1,7 +1,5 @@
 """The job workload in raw SQL: producers, workers and janitors that make random calls."""
 
-from __future__ import annotations
-
 import signal
 import time
 import traceback

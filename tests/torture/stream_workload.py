@@ -4,8 +4,6 @@ A reader inserts one row into `effects` for each event, in the transaction that 
 Each consumer must therefore end up with exactly one row per event, in offset order.
 """
 
-from __future__ import annotations
-
 import json
 
 from tests.torture.base_actor import Actor

@@ -1,7 +1,5 @@
 """Starts, kills, terminates and replaces the workload processes of a round."""
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal

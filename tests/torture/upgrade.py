@@ -8,8 +8,6 @@ at a time. No job may be lost or acked twice, no call may fail, and rows that no
 not change.
 """
 
-from __future__ import annotations
-
 import argparse
 import json
 import os

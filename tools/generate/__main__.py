@@ -4,8 +4,6 @@ The inputs are the SQL and Python sources, the contract's pages, catalog.toml, t
 sql/postgres/core/version.sql and the list in tests/harness/releases.py. Git is not needed.
 """
 
-from __future__ import annotations
-
 import argparse
 import sys
 from collections.abc import Callable, Iterable

@@ -1,7 +1,5 @@
 """Writes the contract's tables, the reference pages and docs/install."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Formats lists, and replaces the marked lines in files that are otherwise written by hand."""
 
-from __future__ import annotations
-
 import re
 import textwrap
 from collections.abc import Iterable, Iterator, Mapping, Sequence

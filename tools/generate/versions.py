@@ -1,7 +1,5 @@
 """Copies the version, because psql and sqlite3 install from a checkout without a build step."""
 
-from __future__ import annotations
-
 import re
 
 from alkstore._engines.installers import SCHEMA_VERSION

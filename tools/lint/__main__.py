@@ -5,8 +5,6 @@
 Each check is a module in this directory. `make lint` also runs this command.
 """
 
-from __future__ import annotations
-
 import sys
 from pathlib import Path
 

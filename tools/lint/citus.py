@@ -16,8 +16,6 @@ a job. That call also makes the transaction commit in two phases.
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass

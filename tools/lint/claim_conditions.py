@@ -7,8 +7,6 @@ decide, and are compared without layout, comments and table aliases.
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from statistics import mode

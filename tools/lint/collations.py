@@ -6,8 +6,6 @@ call with other collations, but cannot reach every use of every argument.
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from typing import Any

@@ -1,7 +1,5 @@
 """Checks that nothing in the test suite imports a test file. Shared code belongs in helpers."""
 
-from __future__ import annotations
-
 import ast
 from collections.abc import Iterator
 from pathlib import Path

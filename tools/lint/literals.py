@@ -1,7 +1,5 @@
 """Checks that SQL text and reserved names appear only in the modules that are meant for them."""
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

@@ -7,8 +7,6 @@ every call. pgspot does not follow calls, so this check adds the setting to the 
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

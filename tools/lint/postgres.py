@@ -3,8 +3,6 @@
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator, Mapping
 from dataclasses import dataclass, field

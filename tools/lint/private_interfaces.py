@@ -4,8 +4,6 @@ An attribute counts as a dependency's if it starts with an underscore and the pa
 such name.
 """
 
-from __future__ import annotations
-
 import ast
 import re
 from collections.abc import Iterator

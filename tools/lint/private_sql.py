@@ -4,8 +4,6 @@ Only names with their prefix are found: `alkstore._name` and `__alkstore_name`. 
 as `_name`, and has `_name_*` if the code appends the rest of the name.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from pathlib import Path

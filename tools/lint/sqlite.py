@@ -6,8 +6,6 @@ would go unnoticed until then. EXPLAIN compiles a statement and its triggers wit
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any

@@ -3,8 +3,6 @@
 Run by `python -m tools.lint`. tests/python/sql/postgres/test_upgrade.py tests that the steps work.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 

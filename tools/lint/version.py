@@ -6,8 +6,6 @@ release that has the checkout's version.
 Run by `python -m tools.lint`.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Collection, Mapping
 

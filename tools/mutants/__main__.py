@@ -1,7 +1,5 @@
 """Changes one condition of the SQL at a time, and reports the changes that tests/sql misses."""
 
-from __future__ import annotations
-
 import argparse
 import random
 

@@ -1,7 +1,5 @@
 """Finds the conditions that can be changed in the routines, triggers and views of a SQL file."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Remembers which parts of the SQL a test reaches, and how long the test takes."""
 
-from __future__ import annotations
-
 import hashlib
 import json
 import time

@@ -1,7 +1,5 @@
 """Runs the SQLite tests that reach a mutant's trigger or view."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterable, Iterator
 from contextlib import closing, contextmanager

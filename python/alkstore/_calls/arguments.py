@@ -5,8 +5,6 @@ driver would turn True into 1, and would raise its own error for 2**70, an unpai
 NUL character. Rejecting these here gives the same exception on both engines.
 """
 
-from __future__ import annotations
-
 import json
 import math
 import reprlib

@@ -4,8 +4,6 @@ One call for a million rows would exceed a statement_timeout and be rolled back 
 SQLite it would also keep all other writers waiting until it ends.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Iterator

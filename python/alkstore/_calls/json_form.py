@@ -1,7 +1,5 @@
 """Converts a result to its JSON form. Unlike an argument, it is too late to refuse a result."""
 
-from __future__ import annotations
-
 import dataclasses
 import json
 import math

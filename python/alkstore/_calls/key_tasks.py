@@ -1,7 +1,5 @@
 """Names the task that has a key in SQLite's error, which can only be a fixed text."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import TypeVar
 

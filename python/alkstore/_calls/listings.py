@@ -6,8 +6,6 @@ the `_jobs_by_*` views is fast if it has few. `live_jobs` tries both with a grow
 costs a small multiple of the cheaper way.
 """
 
-from __future__ import annotations
-
 import json
 from datetime import datetime
 from typing import Any, NamedTuple

@@ -1,7 +1,5 @@
 """The size limits of new payloads, which are checked before a large one is sent."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
 from typing import TypeVar

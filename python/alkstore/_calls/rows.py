@@ -113,7 +113,7 @@ def decode_payload(payload_text: str, *source: object) -> Any:
         payload, end = _decode_prefix(payload_text)
         if end == len(payload_text):
             return payload
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     try:
         return json.loads(payload_text)

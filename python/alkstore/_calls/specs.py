@@ -1,7 +1,5 @@
 """Durations written as text: the parser, and the advice for a schedule spec that SQL rejects."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from fractions import Fraction

@@ -85,7 +85,7 @@ SyncTx: TypeAlias = Transaction | _Connection
 AsyncTx: TypeAlias = AsyncTransaction | _AsyncConnection
 
 if TYPE_CHECKING:
-    from typing_extensions import TypeVar
+    from typing import TypeVar
 
     # The default makes a plain `Queue` mean `Queue[SyncTx]`.
     Tx = TypeVar("Tx", default=SyncTx)

@@ -1,7 +1,5 @@
 """A claimed job: its handle, its payload, and what a consumer knows about its lease."""
 
-from __future__ import annotations
-
 import logging
 import time
 from collections import defaultdict
@@ -302,7 +300,7 @@ def _with_payloads(
                     break
                 log_unreadable(job, error)
                 yield job._call("retry", error=str(error))
-    except (GeneratorExit, MemoryError):
+    except GeneratorExit, MemoryError:
         raise
     except BaseException:
         yield from _release(jobs)

@@ -1,7 +1,5 @@
 """Pauses a queue's claims on PostgreSQL while they cost the server much and gain little."""
 
-from __future__ import annotations
-
 import logging
 from math import inf
 

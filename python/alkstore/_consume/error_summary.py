@@ -1,7 +1,5 @@
 """Formats an exception without its traceback, for the worker and for Django's log messages."""
 
-from __future__ import annotations
-
 from traceback import TracebackException
 
 

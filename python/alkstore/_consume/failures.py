@@ -1,7 +1,5 @@
 """What a consumer does after a failed claim or poll: it backs off, and recovers unseen jobs."""
 
-from __future__ import annotations
-
 import secrets
 import time
 from collections.abc import Callable, Iterable, Mapping

@@ -4,8 +4,6 @@ By default, both disable every existing logger that they do not name. An applica
 at any time, as Alembic's `env.py` does, and the failures of jobs would then go unreported.
 """
 
-from __future__ import annotations
-
 import logging
 
 # This logger has no messages, so only a change to all loggers disables it. That tells such a change

@@ -1,7 +1,5 @@
 """Reads when queues are next due, which costs much less than an empty claim."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Sequence
 from functools import partial

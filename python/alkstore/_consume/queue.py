@@ -1,7 +1,5 @@
 """The loop behind `Queue.consume`: it yields jobs as they become ready, in the caller's thread."""
 
-from __future__ import annotations
-
 import logging
 import os
 import time
@@ -33,7 +31,7 @@ log = logging.getLogger("alkstore")
 
 def consume(
     store: BaseStore[Tx], queue: str, worker_id: str, batch: int, stop: StopToken, poll_s: float
-) -> Generator[JobHandle[Tx], None, None]:
+) -> Generator[JobHandle[Tx]]:
     """Yield jobs until `stop` is set. Jobs that were claimed but not yielded are released."""
     engine = store._engine
     pid = os.getpid()
@@ -95,7 +93,7 @@ def _fetch(engine: Engine, session: Session, claimed: ClaimedJob) -> bool:
 
 def _deliver(
     engine: Engine, session: Session, claimed: ClaimedJob, pid: int
-) -> Generator[JobHandle[Any], None, None]:
+) -> Generator[JobHandle[Any]]:
     """Yield a started job, and record its outcome for check-ins. The loop body settles it."""
     call = "release"  # if the caller leaves the loop, the job does not count as done
     try:

@@ -1,7 +1,5 @@
 """What a consumer knows about one queue. This module makes no call, and reads no clock."""
 
-from __future__ import annotations
-
 import logging
 from enum import Enum, auto
 from math import inf

@@ -1,7 +1,5 @@
 """Decides which of a consumer's queues are due, and whose turn it is. It needs no database."""
 
-from __future__ import annotations
-
 from bisect import bisect_left, insort
 from collections import defaultdict, deque
 from collections.abc import Callable, Container, Iterable, Iterator

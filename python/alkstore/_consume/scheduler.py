@@ -1,7 +1,5 @@
 """The loop behind `Store.run_schedules`: leader election, and firing schedules when due."""
 
-from __future__ import annotations
-
 import logging
 import time
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The loop behind `Stream.consume`: it reads events in order and saves the consumer's offset."""
 
-from __future__ import annotations
-
 import hashlib
 import logging
 import os
@@ -94,7 +92,7 @@ class StreamConsumer:
         self._delivery: Delivery | None = None
         self._redelivered: int | None = None  # the offset of the last event that was repeated
 
-    def run(self, stop: StopToken) -> Generator[Event, None, None]:
+    def run(self, stop: StopToken) -> Generator[Event]:
         engine = self._store._engine
         with (
             engine.claiming_session(self.consumer) as self._session,
@@ -133,25 +131,21 @@ class StreamConsumer:
                     self._log_throttled(text, self.stream, error, pause_s)
                     self._wakeup.wait(pause_s)
 
-    def _read_with_lock(
-        self, subscription: Subscription, stop: StopToken
-    ) -> Generator[Event, None, None]:
+    def _read_with_lock(self, subscription: Subscription, stop: StopToken) -> Generator[Event]:
         """Yield events until `stop` is set. Raises LockHeld or LockLost."""
         lock = Lock(self._store, self._lock_name, _LOCK_TTL_S, self._owner, self._session)
         with lock._context(self._execute):
             try:
                 _active.add(self)
                 yield from self._events(lock, subscription, stop)
-            except (GeneratorExit, KeyboardInterrupt, SystemExit):
+            except GeneratorExit, KeyboardInterrupt, SystemExit:
                 # The caller left the loop, or a signal handler raised an exception.
                 self._final_save()
                 raise
             finally:
                 _active.discard(self)
 
-    def _events(
-        self, lock: Lock, subscription: Subscription, stop: StopToken
-    ) -> Generator[Event, None, None]:
+    def _events(self, lock: Lock, subscription: Subscription, stop: StopToken) -> Generator[Event]:
         self._subscribe()
         recheck_delays = iter(_RECHECK_DELAYS_S)
         while lock.held and not stop.is_set():

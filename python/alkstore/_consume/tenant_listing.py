@@ -1,7 +1,5 @@
 """Lists the tenants that have jobs for a worker, and decides when to do that."""
 
-from __future__ import annotations
-
 import time
 from math import inf
 

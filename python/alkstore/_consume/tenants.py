@@ -1,7 +1,5 @@
 """The cases in which a worker claims from a tenant by name, instead of calling claim_next."""
 
-from __future__ import annotations
-
 from collections import OrderedDict, deque
 from collections.abc import Container, Iterable
 from math import ceil, inf

@@ -4,8 +4,6 @@ With SQLAlchemy, a call never uses the underlying driver connection. SQLAlchemy 
 at the first statement that it sees, so a job enqueued past it could survive a rollback.
 """
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Sequence
@@ -200,7 +198,7 @@ def open_transaction(tx: Any) -> Any:
     if hasattr(tx, "session_factory"):  # SQLAlchemy's scoped_session
         try:
             tx = tx()
-        except (RuntimeError, LookupError):  # outside its scope, such as Flask's app context
+        except RuntimeError, LookupError:  # outside its scope, such as Flask's app context
             return None
     if hasattr(tx, "get_bind"):
         if tx.in_transaction() and tx.is_active:

@@ -1,7 +1,5 @@
 """Runs blocking code in threads for `AsyncStore`, and cleans up after cancelled tasks."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import AsyncIterator, Callable
 from concurrent.futures import Executor, Future, ThreadPoolExecutor

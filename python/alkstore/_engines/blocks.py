@@ -3,8 +3,6 @@
 A block belongs to the thread that opened it, and to the asyncio tasks that it starts there.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 from collections.abc import Callable, Iterator

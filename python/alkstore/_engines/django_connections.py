@@ -3,8 +3,6 @@
 This is not in `alkstore.django`, because an App's tasks can use the ORM without importing that.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import weakref

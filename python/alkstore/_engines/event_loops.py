@@ -4,8 +4,6 @@ psycopg refuses the proactor loop, which is Python's default on Windows. This mo
 `worker` because async middleware also needs a loop in programs that only enqueue.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import sys

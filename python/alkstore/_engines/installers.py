@@ -1,7 +1,5 @@
 """Composes the installers from the SQL files: as scripts and as migrations."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from collections.abc import Sequence

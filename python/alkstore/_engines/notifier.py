@@ -12,8 +12,6 @@ namespace.
 The wake-ups of a queue's tenants share the channel of their prefix, and go to every worker.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

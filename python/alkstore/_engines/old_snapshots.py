@@ -4,8 +4,6 @@ At REPEATABLE READ and above, a transaction cannot change a row that has changed
 Running it again would not help, because the next heartbeat or progress would do the same.
 """
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Callable
 from typing import Any

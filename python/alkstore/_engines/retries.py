@@ -1,7 +1,5 @@
 """Transient errors: which calls are retried, after how long, and how often that is logged."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

@@ -1,7 +1,5 @@
 """A cache that lets concurrent requests share one query result."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from threading import Lock
 from time import monotonic

@@ -1,7 +1,5 @@
 """Opens an existing installation, as read-only views or as a store, without installing anything."""
 
-from __future__ import annotations
-
 import os
 import re
 import sqlite3

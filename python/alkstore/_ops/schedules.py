@@ -1,7 +1,5 @@
 """Describes schedules and runs their past times, for the command line and the dashboard."""
 
-from __future__ import annotations
-
 import hashlib
 from collections.abc import Sequence
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """The small HTTP server behind the metrics and a worker's health checks."""
 
-from __future__ import annotations
-
 import sys
 from argparse import ArgumentTypeError
 from collections.abc import Callable, Iterator

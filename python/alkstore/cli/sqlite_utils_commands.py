@@ -1,7 +1,5 @@
 """The `sqlite-utils alkstore` subcommands: install, enqueue, stats, jobs, dead and limits."""
 
-from __future__ import annotations
-
 from argparse import ArgumentTypeError
 from collections.abc import Callable
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Lists the dashboard on the index of Django's admin, if the project's URLs include it."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from django.contrib import admin

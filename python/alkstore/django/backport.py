@@ -1,7 +1,5 @@
 """Checks the version of django-tasks, whose API differs from Django 6's before 0.12."""
 
-from __future__ import annotations
-
 import re
 import sys
 from typing import Self

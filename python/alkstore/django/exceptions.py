@@ -1,7 +1,5 @@
 """The exceptions of the tasks framework. On Django 6, django-tasks has its own classes."""
 
-from __future__ import annotations
-
 import sys
 from functools import cache
 from typing import Any

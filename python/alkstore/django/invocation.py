@@ -1,7 +1,5 @@
 """Makes the commands in hints and remedies reach this project's database."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import shutil

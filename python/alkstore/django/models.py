@@ -3,8 +3,6 @@
 Django also sends `pre_migrate` only to apps that have a models module.
 """
 
-from __future__ import annotations
-
 from django.db import models
 
 

@@ -1,7 +1,5 @@
 """Recovers the class and traceback of an exception from the text in worker/outcomes.py."""
 
-from __future__ import annotations
-
 import builtins
 import re
 from pkgutil import resolve_name

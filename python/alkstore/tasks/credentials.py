@@ -1,7 +1,5 @@
 """Calls an App's database function for each new PostgreSQL connection."""
 
-from __future__ import annotations
-
 import logging
 import os
 import threading
@@ -103,7 +101,7 @@ class _Renewal:
     def _accept(self, target: Target, started_at: float) -> None:
         try:
             renewed = url(target)
-        except (AlkstoreError, TypeError):
+        except AlkstoreError, TypeError:
             self._warn("did not return a valid PostgreSQL URL")
             return
         # A job that was claimed in one database must not be acked in another.

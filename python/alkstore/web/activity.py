@@ -1,7 +1,5 @@
 """The last hour's attempts, as the overview and a queue's page show them."""
 
-from __future__ import annotations
-
 from collections import Counter
 from dataclasses import dataclass, field
 

@@ -3,8 +3,6 @@
 Coordinates are percentages, so a chart fills any width while its text keeps its size.
 """
 
-from __future__ import annotations
-
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from datetime import UTC, datetime

@@ -3,8 +3,6 @@
 All pages are siblings, and every URL is relative, so the dashboard works under any mount prefix.
 """
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping
 from typing import Any, NamedTuple

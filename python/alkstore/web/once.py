@@ -5,8 +5,6 @@ finished, it stores its result as the owner of a second lock. A browser shows on
 its last submission, so the others wait for that result and report it too.
 """
 
-from __future__ import annotations
-
 import hashlib
 import secrets
 import time

@@ -1,7 +1,5 @@
 """Corrects the spaces and letter case of a name for which a page has found nothing."""
 
-from __future__ import annotations
-
 from collections.abc import Collection, Mapping
 
 from .._calls.arguments import split_tenant

@@ -1,7 +1,5 @@
 """Keeps a worker whose startup is incomplete from claiming in queues that are not prepared."""
 
-from __future__ import annotations
-
 import logging
 import threading
 import time

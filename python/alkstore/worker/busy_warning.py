@@ -1,7 +1,5 @@
 """Logs why jobs wait when all of a worker's handlers stay busy."""
 
-from __future__ import annotations
-
 import logging
 from collections.abc import Sequence
 from contextlib import suppress

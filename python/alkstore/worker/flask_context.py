@@ -1,7 +1,5 @@
 """Gives each job a new context of the active Flask application, and so its own database session."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Callable
 from contextlib import AbstractContextManager, nullcontext

@@ -8,8 +8,6 @@ first and then fork its workers. It applies to every thread, because a pool repl
 from a thread of its own.
 """
 
-from __future__ import annotations
-
 import os
 import signal
 import threading

@@ -1,7 +1,5 @@
 """The exception that stops a sync handler in a child process."""
 
-from __future__ import annotations
-
 from .._attempt import Reason as Reason
 
 _MESSAGES = {

@@ -1,7 +1,5 @@
 """Decides how many jobs a worker prefetches, and when it releases them."""
 
-from __future__ import annotations
-
 _PREFETCH_WINDOW_S = 0.25  # prefetch at most this much work, so that other workers get the rest
 _STALE_AFTER_S = 1.0  # release prefetched jobs that wait this long behind slow handlers
 # The same for jobs that occupy a slot of a limit, which another worker could use meanwhile.

@@ -1,7 +1,5 @@
 """A worker's sweeps: at intervals, and at the start and the end of a burst."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import deque

@@ -1,7 +1,5 @@
 """Statistics by task, which a worker sends after each check-in."""
 
-from __future__ import annotations
-
 import json
 import time
 from collections import Counter, defaultdict

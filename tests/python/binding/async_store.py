@@ -1,7 +1,5 @@
 """A sync adapter around AsyncStore, so that the tests of the sync API also cover the async API."""
 
-from __future__ import annotations
-
 import asyncio
 import threading
 from collections.abc import Coroutine, Iterator

@@ -1,7 +1,5 @@
 """Valid and invalid names for queues and other objects."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Async calls in the caller's own transaction, with each supported driver."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from collections.abc import AsyncIterator, Callable

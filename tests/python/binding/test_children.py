@@ -1,7 +1,5 @@
 """Batches. The rules are tested in tests/sql."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 

@@ -1,7 +1,5 @@
 """Store.transaction() commits or raises, and nothing commits by itself after a rollback."""
 
-from __future__ import annotations
-
 import asyncio
 import sqlite3
 from contextlib import suppress

@@ -1,7 +1,5 @@
 """With many processes and threads, each job goes to exactly one worker and none is left over."""
 
-from __future__ import annotations
-
 import multiprocessing
 import threading
 from collections import Counter

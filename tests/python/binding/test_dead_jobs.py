@@ -1,7 +1,5 @@
 """Listing, reviving and discarding dead jobs, and pausing, for queues and outboxes."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from typing import Any
 

@@ -1,7 +1,5 @@
 """History and notices of dead jobs. The rules are tested in tests/sql."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import datetime, timedelta
 

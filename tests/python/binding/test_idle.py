@@ -1,7 +1,5 @@
 """[idle] A call that changes nothing writes nothing, so idle consumers do not wake each other."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The unique_key, serial_key and start_at options in Python, on both engines."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from typing import Any
 

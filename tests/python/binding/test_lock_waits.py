@@ -1,7 +1,5 @@
 """Store.lock when acquire_lock has to wait for longer than ttl_s."""
 
-from __future__ import annotations
-
 import time
 from types import SimpleNamespace
 

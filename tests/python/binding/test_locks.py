@@ -1,7 +1,5 @@
 """Store.lock() and the methods that acquire, renew and release locks, on both engines."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import sqlite3

@@ -1,7 +1,5 @@
 """A lost or closed `tx` raises Unavailable, which is also the error of its driver."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 import sqlite3

@@ -1,7 +1,5 @@
 """Store.notify and Store.listen on both engines."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """The targets that open() and install() accept, and their errors for unusable databases."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 from contextlib import closing

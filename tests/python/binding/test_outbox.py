@@ -1,7 +1,5 @@
 """Store.outbox(): a message is delivered if and only if its transaction commits."""
 
-from __future__ import annotations
-
 import sqlite3
 import threading
 from collections.abc import Callable, Iterator

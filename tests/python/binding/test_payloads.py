@@ -1,7 +1,5 @@
 """Payloads and error texts round-trip unchanged, or both engines reject them in the same way."""
 
-from __future__ import annotations
-
 import json
 import math
 import sqlite3

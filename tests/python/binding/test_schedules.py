@@ -1,7 +1,5 @@
 """Creating, deleting and firing schedules, including concurrent calls, on both engines."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 import threading

@@ -1,7 +1,5 @@
 """StopToken: sharing it between threads, cloning it, and setting it from signals."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Publishing, reading, saving offsets and trimming streams, on both engines."""
 
-from __future__ import annotations
-
 from contextlib import suppress
 from datetime import timedelta
 from typing import Any, cast

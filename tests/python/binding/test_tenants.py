@@ -1,7 +1,5 @@
 """The queues of tenants. The rules are tested in tests/sql."""
 
-from __future__ import annotations
-
 import asyncio
 from contextlib import suppress
 from http import HTTPStatus

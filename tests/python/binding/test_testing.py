@@ -1,7 +1,5 @@
 """The helpers in alkstore.testing, which replace a Worker in an application's tests."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The cost of a listing does not grow with the jobs that it leaves out."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

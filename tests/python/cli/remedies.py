@@ -1,7 +1,5 @@
 """Turns the doctor's advice into commands that a test can run."""
 
-from __future__ import annotations
-
 import os
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """How commands select their database, and that read-only commands never create or change one."""
 
-from __future__ import annotations
-
 import os
 import re
 import shlex

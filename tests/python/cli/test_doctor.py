@@ -1,7 +1,5 @@
 """The doctor command's output and exit status. The checks themselves are tested in tests/sql."""
 
-from __future__ import annotations
-
 import pytest
 
 import alkstore

@@ -1,7 +1,5 @@
 """Doctor's remedies work when pasted into a shell or run as SQL, whatever the names."""
 
-from __future__ import annotations
-
 import subprocess
 
 import pytest

@@ -1,7 +1,5 @@
 """The duration and time parsers either read a text correctly or reject it with a reason."""
 
-from __future__ import annotations
-
 import calendar
 import random
 import re

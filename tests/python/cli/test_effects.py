@@ -1,7 +1,5 @@
 """The commands that change jobs show their effect as the dashboard does, and check it again."""
 
-from __future__ import annotations
-
 import sys
 from types import SimpleNamespace
 

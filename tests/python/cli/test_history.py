@@ -1,7 +1,5 @@
 """The history and dead-notice commands, and what get and sweep do with the history."""
 
-from __future__ import annotations
-
 import pytest
 
 import alkstore

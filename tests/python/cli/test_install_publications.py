@@ -1,7 +1,5 @@
 """`alkstore install` warns about publications that include its tables, and its advice works."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

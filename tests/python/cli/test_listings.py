@@ -1,7 +1,5 @@
 """The stats, workers, jobs and dead commands: their tables and JSON output."""
 
-from __future__ import annotations
-
 import json
 
 import pytest

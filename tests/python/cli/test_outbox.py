@@ -1,7 +1,5 @@
 """With --outbox, commands affect only that outbox, and not a queue of the same name."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """Pausing and resuming everything, with the commands and with the backup guide's SQL."""
 
-from __future__ import annotations
-
 import shlex
 
 import pytest

@@ -1,7 +1,5 @@
 """The reschedule command."""
 
-from __future__ import annotations
-
 from datetime import timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The commands for schedules and locks."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 
 import pytest

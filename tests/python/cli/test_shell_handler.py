@@ -1,7 +1,5 @@
 """ShellHandler: the command's input and environment, and how its exit status settles the job."""
 
-from __future__ import annotations
-
 import os
 import signal
 from pathlib import Path

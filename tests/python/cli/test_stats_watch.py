@@ -1,7 +1,5 @@
 """`alkstore stats --watch` on a terminal, in a pipe, and during a database outage."""
 
-from __future__ import annotations
-
 import json
 import os
 import pty

@@ -1,7 +1,5 @@
 """The commands for streams: streams, publish, tail and trim."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Tenants in the commands, doctor and the metrics."""
 
-from __future__ import annotations
-
 import io
 
 import pytest

@@ -1,7 +1,5 @@
 """The wait command, and the progress and result in get."""
 
-from __future__ import annotations
-
 import pytest
 
 import alkstore

@@ -1,7 +1,5 @@
 """The web command's login link and shutdown. The pages are tested in tests/python/web."""
 
-from __future__ import annotations
-
 import re
 import signal
 import socket

@@ -1,7 +1,5 @@
 """The work command, run as a real process: running jobs, signals and shutdown."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The previous release keeps working: its package, its running workers and its reference pages."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

@@ -1,7 +1,5 @@
 """Worker and Queue.consume report their activity in check-ins, which never delay a job."""
 
-from __future__ import annotations
-
 import asyncio
 import json
 import threading

@@ -1,7 +1,5 @@
 """The exactly-once loop of docs/guides/streams.md, with the changes that users make to it."""
 
-from __future__ import annotations
-
 import asyncio
 import dataclasses
 import itertools

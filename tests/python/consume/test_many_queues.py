@@ -1,7 +1,5 @@
 """The calls with which a worker serves many queues in few statements."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 from pathlib import Path
 from typing import Any

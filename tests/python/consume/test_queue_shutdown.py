@@ -1,7 +1,5 @@
 """Queue.consume on both engines: how it stops, and what happens to its prefetched jobs."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -3,8 +3,6 @@
 The poll interval is NEVER_S, so an event that arrives during a test was not found by polling.
 """
 
-from __future__ import annotations
-
 import asyncio
 import os
 import subprocess

@@ -1,7 +1,5 @@
 """These tests check the files that `make dist` has built, and run only through that target."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The npm tarball, installed in empty projects. tests/python/clients tests the worker itself."""
 
-from __future__ import annotations
-
 import json
 import re
 import shutil

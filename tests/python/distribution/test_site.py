@@ -1,7 +1,5 @@
 """The built manual has no broken links and loads nothing from other hosts."""
 
-from __future__ import annotations
-
 import json
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Helpers that run the examples of the how-to guides."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import shutil

@@ -1,7 +1,5 @@
 """The example of docs/guides/celery.md runs, and the alkstore names on the page exist."""
 
-from __future__ import annotations
-
 import inspect
 import re
 from datetime import timedelta

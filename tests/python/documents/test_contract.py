@@ -1,7 +1,5 @@
 """The contract's clause IDs are unique, and its enqueue example works."""
 
-from __future__ import annotations
-
 import re
 from datetime import timedelta
 from pathlib import Path

@@ -1,7 +1,5 @@
 """The examples of docs/operations/dashboard.md mount the dashboard in other applications."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from base64 import b64encode

@@ -1,7 +1,5 @@
 """The examples of docs/guides/deduplication.md do what the page says."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from types import ModuleType
 from typing import Any

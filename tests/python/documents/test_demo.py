@@ -1,7 +1,5 @@
 """The demo completes on both engines, and its own check detects unfinished work."""
 
-from __future__ import annotations
-
 import hashlib
 import importlib.util
 import os

@@ -1,7 +1,5 @@
 """The examples of docs/guides/django.md match tested code, and those of django-recipes.md run."""
 
-from __future__ import annotations
-
 import ast
 import re
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Each application in examples/ works and passes its own tests when copied out of the checkout."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

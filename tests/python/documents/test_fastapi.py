@@ -1,7 +1,5 @@
 """The examples of docs/guides/fastapi.md do what the page says."""
 
-from __future__ import annotations
-
 import asyncio
 import re
 import signal

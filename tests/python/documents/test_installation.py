@@ -1,7 +1,5 @@
 """The commands in the two pages on installing work. Their SQL is run by test_postgres.py."""
 
-from __future__ import annotations
-
 import re
 import shlex
 import sqlite3

@@ -1,7 +1,5 @@
 """The examples of docs/guides/locks.md do what the page says."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

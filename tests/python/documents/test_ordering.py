@@ -1,7 +1,5 @@
 """The examples of docs/guides/ordering.md do what the page says."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """The SQL and commands for other languages, from the worker protocol and its guide."""
 
-from __future__ import annotations
-
 import json
 import os
 import re

@@ -1,7 +1,5 @@
 """The manual's warnings about other database tools are true, and its recipes work."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import subprocess

@@ -1,7 +1,5 @@
 """examples/outbox.py delivers exactly the committed messages, and duplicates can be detected."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

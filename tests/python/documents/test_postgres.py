@@ -1,7 +1,5 @@
 """The SQL examples for installing, running and restoring PostgreSQL work in page order."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -7,8 +7,6 @@ Code blocks are checked by their language:
 - `sh`: commands must succeed; those of make and pip are only looked up
 """
 
-from __future__ import annotations
-
 import ast
 import importlib.util
 import re

@@ -1,7 +1,5 @@
 """The SQL reference covers every public object, and has working examples."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 import subprocess

@@ -1,7 +1,5 @@
 """After the recipe in docs/operations/backups.md, a worker runs none of production's jobs."""
 
-from __future__ import annotations
-
 import os
 import shlex
 import sys

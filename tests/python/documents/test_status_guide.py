@@ -1,7 +1,5 @@
 """The examples of docs/guides/status.md do what the page says."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from decimal import Decimal
 

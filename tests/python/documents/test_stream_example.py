@@ -1,7 +1,5 @@
 """examples/stream.py applies each order once even if processes are killed, and reports faults."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

@@ -1,7 +1,5 @@
 """The examples of docs/guides/testing.md do what the page says."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.documents.guides import loaded, read

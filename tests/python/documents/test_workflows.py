@@ -1,7 +1,5 @@
 """The examples of docs/guides/workflows.md do what the page says."""
 
-from __future__ import annotations
-
 import json
 from collections.abc import Iterator
 from dataclasses import asdict

@@ -1,7 +1,5 @@
 """Runs statements on PostgreSQL and terminates its sessions."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from tests.python.helpers.consumers import (

@@ -1,7 +1,5 @@
 """Calendar schedules through a PL/Proxy router. Run with `make test-front`."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 

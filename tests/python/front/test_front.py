@@ -1,7 +1,5 @@
 """Behavior that is specific to a PL/Proxy router. Run with `make test-front`."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from datetime import timedelta
 

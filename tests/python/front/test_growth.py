@@ -1,7 +1,5 @@
 """Spreading a queue that is in use, and adding shards, with one router or several."""
 
-from __future__ import annotations
-
 import itertools
 import subprocess
 import threading

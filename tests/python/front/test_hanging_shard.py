@@ -1,7 +1,5 @@
 """A shard that stops answering, with and without the recipe of docs/operations/router.md."""
 
-from __future__ import annotations
-
 import os
 import re
 import threading

@@ -1,7 +1,5 @@
 """Running the installer on a router, and recovering a router that an older one has overwritten."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 

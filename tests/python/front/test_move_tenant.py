@@ -1,7 +1,5 @@
 """alkstore_front.move_tenant, which routes one tenant of a spread queue to another shard."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import contextmanager, suppress

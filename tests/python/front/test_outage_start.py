@@ -1,7 +1,5 @@
 """Workers that start while a shard is down, and tasks that need a transaction."""
 
-from __future__ import annotations
-
 import json
 import os
 import subprocess

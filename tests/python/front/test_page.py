@@ -1,7 +1,5 @@
 """Run the router examples of docs/operations/router.md."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from datetime import UTC, datetime

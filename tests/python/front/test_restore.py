@@ -1,7 +1,5 @@
 """[privileges] A router that was restored without privileges."""
 
-from __future__ import annotations
-
 import subprocess
 
 import psycopg

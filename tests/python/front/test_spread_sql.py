@@ -1,7 +1,5 @@
 """The SQL calls and views of a queue whose tenants are spread over a router's shards."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 from collections.abc import Callable, Iterator

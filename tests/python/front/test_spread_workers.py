@@ -1,7 +1,5 @@
 """Workers, apps and tools on a queue whose tenants are spread over a router's shards."""
 
-from __future__ import annotations
-
 import json
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Starts the dashboard and a Chromium browser, and uses them as a person with a mouse does."""
 
-from __future__ import annotations
-
 import shutil
 import subprocess
 import sys

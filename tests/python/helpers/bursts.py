@@ -4,8 +4,6 @@ A few calls make one row of each kind, and the rows are then copied. Each copy h
 and its number in place of "#". Nothing in a burst is due, except for ready jobs of low priority.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 
 from tests.python.helpers.sample_calls import SAMPLES

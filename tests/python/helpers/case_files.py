@@ -1,7 +1,5 @@
 """Runs a program that contains many test cases, with a separate timeout for each case."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import tempfile

@@ -1,7 +1,5 @@
 """Describes an installation from PostgreSQL's catalogs, so that tests can compare two of them."""
 
-from __future__ import annotations
-
 import psycopg
 
 _QUERIES = (

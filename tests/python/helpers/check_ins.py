@@ -1,7 +1,5 @@
 """Simulates a worker's check-in without running a worker."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Replaces a database's clock with one that stays at START until the test advances it."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from datetime import UTC, datetime, timedelta

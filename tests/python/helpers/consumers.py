@@ -1,7 +1,5 @@
 """Runs queue and stream consumers in threads, and observes their activity."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Requests pages of the dashboard, reads their contents and submits their forms."""
 
-from __future__ import annotations
-
 import secrets
 from urllib.parse import parse_qs, urlsplit
 

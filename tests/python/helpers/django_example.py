@@ -1,7 +1,5 @@
 """Runs management commands in a copy of the Django example."""
 
-from __future__ import annotations
-
 import socket
 import subprocess
 import sys

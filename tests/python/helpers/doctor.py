@@ -1,7 +1,5 @@
 """A PostgreSQL database for tests of the doctor."""
 
-from __future__ import annotations
-
 import itertools
 from contextlib import closing
 from typing import Any

@@ -1,7 +1,5 @@
 """Fetches and parses dashboard pages, for tests that need no browser."""
 
-from __future__ import annotations
-
 from html.parser import HTMLParser
 
 from starlette.testclient import TestClient

@@ -3,8 +3,6 @@
 The cost is the number of pages on PostgreSQL, and of virtual machine steps on SQLite.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Limited queues in each situation that operators' tools must tell apart."""
 
-from __future__ import annotations
-
 from alkstore import Store
 from tests.python.helpers.check_ins import check_in
 from tests.python.helpers.clock import Clock

@@ -1,7 +1,5 @@
 """Finds the manual's examples and runs them as printed."""
 
-from __future__ import annotations
-
 import contextlib
 import io
 import os

@@ -1,7 +1,5 @@
 """Observes the wake-up notifications that calls send on PostgreSQL."""
 
-from __future__ import annotations
-
 import itertools
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """Declares periodic tasks and reads their stored schedules."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime
 from zoneinfo import ZoneInfo
 

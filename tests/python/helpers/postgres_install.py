@@ -1,7 +1,5 @@
 """The ways of installing alkstore on PostgreSQL."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Login roles on PostgreSQL."""
 
-from __future__ import annotations
-
 import itertools
 import os
 from urllib.parse import quote, urlsplit

@@ -1,7 +1,5 @@
 """Sample data for an online shop: an hour of activity with several problems to diagnose."""
 
-from __future__ import annotations
-
 import random
 
 import alkstore

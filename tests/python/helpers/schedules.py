@@ -1,7 +1,5 @@
 """SQL and helpers for schedule tests, including a trigger that makes a firing fail."""
 
-from __future__ import annotations
-
 from datetime import datetime
 
 from alkstore import Store

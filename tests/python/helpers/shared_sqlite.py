@@ -1,7 +1,5 @@
 """Helpers for tests in which an application and alkstore share a SQLite file."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Makes new SQLite databases start as copies of a template, at a fifth of the installer's cost."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import tempfile

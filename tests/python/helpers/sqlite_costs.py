@@ -1,7 +1,5 @@
 """Measures the cost of SQLite statements in virtual machine steps, which grow with rows scanned."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from pathlib import Path
 from typing import Any

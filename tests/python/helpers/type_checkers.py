@@ -1,7 +1,5 @@
 """Runs mypy or pyright on a folder, as a user of the installed package would."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

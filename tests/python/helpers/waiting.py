@@ -1,7 +1,5 @@
 """Polls for a condition, so that tests need no fixed sleeps."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable
 from typing import TypeVar

@@ -1,7 +1,5 @@
 """Runs `alkstore worker` as a real process, on a small application in a temporary directory."""
 
-from __future__ import annotations
-
 import os
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Fuzzes the SQL interface: invalid input must raise an expected error and change nothing."""
 
-from __future__ import annotations
-
 import os
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Drops a table, so that a test can check its repair."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

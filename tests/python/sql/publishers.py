@@ -3,8 +3,6 @@
 The publishers' transactions commit, roll back, use two-phase commit or are killed.
 """
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Sequence

@@ -1,7 +1,5 @@
 """Compares one settle_batch of random outcomes with a call for each outcome, on PostgreSQL."""
 
-from __future__ import annotations
-
 from random import Random
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Prepares a SQLite file for a crash, and audits it afterwards."""
 
-from __future__ import annotations
-
 import copy
 import json
 import sqlite3

@@ -1,7 +1,5 @@
 """A SQLite database that measures the work of its calls."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from typing import Any
 

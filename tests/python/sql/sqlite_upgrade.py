@@ -1,7 +1,5 @@
 """Splits a SQLite installer into statements, and reads a database's contents."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

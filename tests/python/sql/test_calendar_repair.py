@@ -1,7 +1,5 @@
 """Calendars and catch-up rules after the installer has replaced a lost table."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

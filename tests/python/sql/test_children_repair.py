@@ -1,7 +1,5 @@
 """Batches after the installer has replaced a lost table, and after a SQLite dump."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Limits hold when many sessions claim at once, and when a worker is killed."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Callable, Iterator, Sequence

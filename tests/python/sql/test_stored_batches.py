@@ -1,7 +1,5 @@
 """Batches that were stored before `always` existed behave as if they had it."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 

@@ -1,7 +1,5 @@
 """[plans] Sweeps are linear in the tenants, and listings do not keep reading expired jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 from typing import Any

@@ -72,7 +72,7 @@ class WideKeys(TypedDict):
 
 
 class Node(BaseModel):
-    children: list["Node"]
+    children: list[Node]
 
 
 class Camel(BaseModel):

@@ -1,7 +1,5 @@
 """Tests for tools/lint/contract_coverage.py."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Smoke tests of `bench everyday` with only alkstore, and tests of its scores and its report."""
 
-from __future__ import annotations
-
 import sys
 from contextlib import ExitStack
 from pathlib import Path

@@ -1,7 +1,5 @@
 """Tests that tools/lint/citus.py reports the constructs that Citus rejects."""
 
-from __future__ import annotations
-
 import re
 
 import pytest

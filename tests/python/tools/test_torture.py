@@ -1,7 +1,5 @@
 """Tests that the torture audit reports each kind of violation in a synthetic journal."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """Tests the audit of the torture test's App round, with scripted histories."""
 
-from __future__ import annotations
-
 import json
 import math
 from collections import Counter

@@ -1,7 +1,5 @@
 """Tests the torture audit's checks of batches, and that the workload exposes faults in the SQL."""
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import closing
 from pathlib import Path

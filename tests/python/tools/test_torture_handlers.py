@@ -1,7 +1,5 @@
 """Tests the torture audit's checks of handler runs and process exits."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests the torture audit's checks of keys, paused queues and revived jobs."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

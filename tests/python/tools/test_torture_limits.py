@@ -4,8 +4,6 @@ The queue "slots" has a concurrency of 3, and "paced" has a rate of 7 jobs in 3 
 of "slots" has a concurrency of 2, and each tenant of "served" has a rate of 4 jobs per second.
 """
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

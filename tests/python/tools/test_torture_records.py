@@ -1,7 +1,5 @@
 """Tests the torture audit's checks of history, notices, debouncing and reschedule."""
 
-from __future__ import annotations
-
 import json
 from pathlib import Path
 from typing import Any

@@ -1,7 +1,5 @@
 """The audit of the router scenario, on journals that each contain one fault."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

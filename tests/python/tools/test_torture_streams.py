@@ -1,7 +1,5 @@
 """Tests the torture audit's checks of event delivery and order."""
 
-from __future__ import annotations
-
 from pathlib import Path
 from typing import Any
 

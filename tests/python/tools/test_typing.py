@@ -1,7 +1,5 @@
 """Strict type checkers accept correct uses of the package and reject incorrect ones."""
 
-from __future__ import annotations
-
 import re
 import subprocess
 import sys

@@ -1,7 +1,5 @@
 """Builds synthetic journals and a final database state for testing the torture audit."""
 
-from __future__ import annotations
-
 import itertools
 from pathlib import Path
 from typing import Any
@@ -57,7 +55,7 @@ class Scenario:
                 if isinstance(result, Aborted):
                     raise result
                 outcome["result"] = result
-        except (KeyboardInterrupt, Aborted):
+        except KeyboardInterrupt, Aborted:
             pass
         self.now += 0.75
 

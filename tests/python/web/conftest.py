@@ -1,7 +1,5 @@
 """The fixtures of the browser tests."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from urllib.parse import urljoin
 

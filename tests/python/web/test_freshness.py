@@ -1,7 +1,5 @@
 """A cached result neither contradicts a newer one on its page, nor hides an outage."""
 
-from __future__ import annotations
-
 import pytest
 
 from alkstore._ops import cache

@@ -1,7 +1,5 @@
 """The dashboard's login link, CSRF protection and security headers."""
 
-from __future__ import annotations
-
 import re
 from pathlib import Path
 

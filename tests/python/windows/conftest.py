@@ -1,7 +1,5 @@
 """Fixtures that run Windows programs under Wine. pytest itself runs on Linux."""
 
-from __future__ import annotations
-
 import os
 import re
 import signal

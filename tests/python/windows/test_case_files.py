@@ -1,7 +1,5 @@
 """Runs each unittest class of the *_cases.py files in Windows Python."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from pathlib import Path

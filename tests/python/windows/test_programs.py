@@ -1,7 +1,5 @@
 """The manual's first examples, workers, the command line, the dashboard and Django on Windows."""
 
-from __future__ import annotations
-
 import re
 import shutil
 from urllib.parse import quote, urlsplit

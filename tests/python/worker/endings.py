@@ -1,7 +1,5 @@
 """The ways in which a handler can end an attempt."""
 
-from __future__ import annotations
-
 import alkstore
 from alkstore import Fail, Retry
 

@@ -1,7 +1,5 @@
 """A consumer reduces the size of its claims after an error."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

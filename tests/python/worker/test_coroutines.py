@@ -1,7 +1,5 @@
 """Worker with async handlers, on both sync and async stores."""
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import signal

@@ -1,7 +1,5 @@
 """Worker and Retry accept floats and timedeltas wherever they take seconds."""
 
-from __future__ import annotations
-
 from datetime import UTC, datetime, timedelta
 
 import pytest

@@ -1,7 +1,5 @@
 """How Worker tracks in-flight jobs, and handles outcomes that do not reach the database."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from math import inf

@@ -1,7 +1,5 @@
 """Child processes start with the worker's interpreter and its options."""
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import subprocess

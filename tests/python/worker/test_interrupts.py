@@ -1,7 +1,5 @@
 """Worker when it is interrupted by an exception, and when a handler forks."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 import sys

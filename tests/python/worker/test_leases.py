@@ -1,7 +1,5 @@
 """The database decides whether a claim is valid, and an unstarted job keeps its attempts."""
 
-from __future__ import annotations
-
 import asyncio
 
 import psycopg

@@ -1,7 +1,5 @@
 """Poison jobs, which kill the worker's process, and their effect on other jobs."""
 
-from __future__ import annotations
-
 import pytest
 
 from alkstore import JobHandle, Store

@@ -1,7 +1,5 @@
 """A poll of `next_due` neither delays outcomes nor loses a wake-up notification."""
 
-from __future__ import annotations
-
 import time
 from contextlib import contextmanager
 

@@ -1,7 +1,5 @@
 """Worker prefetching and batched acks, and the number of database calls that they make."""
 
-from __future__ import annotations
-
 import pytest
 
 from alkstore import JobHandle, Store

@@ -1,7 +1,5 @@
 """Worker in a separate process: signals, exit statuses and kills."""
 
-from __future__ import annotations
-
 import random
 import signal
 import subprocess

@@ -1,7 +1,5 @@
 """Worker and consume() under rare failures, such as unprintable exceptions and full disks."""
 
-from __future__ import annotations
-
 import logging
 import sqlite3
 import threading

@@ -1,7 +1,5 @@
 """A round sends all outcomes and claims in one commit, and an error affects only its own job."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

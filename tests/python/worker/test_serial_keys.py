@@ -1,7 +1,5 @@
 """How a worker moves on to a key's next job, and its option `prefetch_keys`."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from contextlib import closing
 from math import inf

@@ -1,7 +1,5 @@
 """Worker shutdown: what triggers it, how long it takes, and what happens to in-flight jobs."""
 
-from __future__ import annotations
-
 import signal
 import threading
 import time

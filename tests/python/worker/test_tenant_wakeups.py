@@ -1,7 +1,5 @@
 """[tenant-wake] Notifications start tenants' jobs. These workers never poll or list on a timer."""
 
-from __future__ import annotations
-
 from collections import Counter
 from contextlib import contextmanager
 

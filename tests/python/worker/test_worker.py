@@ -1,7 +1,5 @@
 """Worker basics on both engines: the handlers it accepts, and how their results settle jobs."""
 
-from __future__ import annotations
-
 import logging
 import math
 import threading

@@ -11,8 +11,6 @@ Of a public class, the constructor, the exception base classes and all members w
 underscore are public, and so are its `with` and iteration protocols.
 """
 
-from __future__ import annotations
-
 import dis
 import inspect
 import pkgutil
@@ -62,7 +60,7 @@ def surface(paths: Iterable[str]) -> Surface:
     for path in paths:
         try:
             value = pkgutil.resolve_name(path)
-        except (ImportError, AttributeError):
+        except ImportError, AttributeError:
             continue
         module, _, name = path.partition(":")
         found[f"python {path}"] = []

@@ -1,7 +1,5 @@
 """A client that makes all its calls on Django's connection, and uses atomic() for transactions."""
 
-from __future__ import annotations
-
 import sqlite3
 from collections.abc import Callable, Iterator
 from contextlib import ExitStack, contextmanager

@@ -1,7 +1,5 @@
 """Declares what app_tasks declares on its App."""
 
-from __future__ import annotations
-
 import os
 from typing import Any
 

@@ -1,7 +1,5 @@
 """The tasks and the hook of app_tasks and app_versions, declared with Django's API."""
 
-from __future__ import annotations
-
 from importlib import import_module
 from typing import Any
 

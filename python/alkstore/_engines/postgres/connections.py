@@ -1,7 +1,5 @@
 """Opens PostgreSQL connections, with timeouts, health checks and pooler detection."""
 
-from __future__ import annotations
-
 import select
 from collections.abc import Callable, Generator, Iterator
 from contextlib import contextmanager, suppress
@@ -164,7 +162,7 @@ def execute(connection: Connection, call: Call[Any]) -> Rows:
         return read_committed_rows(connection, call)
     try:
         return postgres_rows(connection, call)
-    except (errors.SerializationFailure, errors.FeatureNotSupported):
+    except errors.SerializationFailure, errors.FeatureNotSupported:
         if connection.sets_isolation is None:
             raise
     connection.sets_isolation = True  # the pooler's newer sessions have a stricter default
@@ -372,7 +370,7 @@ def _result(connection: Connection) -> pq.abc.PGresult:
         results = _results(
             connection.pgconn, connection.response_timeout_s or inf, connection.while_waiting
         )
-    except (KeyboardInterrupt, SystemExit):
+    except KeyboardInterrupt, SystemExit:
         if connection.pgconn.transaction_status == pq.TransactionStatus.ACTIVE:
             with suppress(psycopg.Error):  # the pool discards a connection that is still busy
                 connection.cancel_safe(timeout=_CANCEL_TIMEOUT_S)

@@ -1,7 +1,5 @@
 """Translates the errors of any PostgreSQL driver to alkstore's exceptions, by SQLSTATE."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import contextmanager

@@ -16,8 +16,6 @@ each of their own acks would notify, and their regular listings find the other t
 shared limit those acks notify the base queue too, which is then muted and woken on the timer.
 """
 
-from __future__ import annotations
-
 import socket
 from collections.abc import Callable, Iterable
 from contextlib import closing, suppress

@@ -4,8 +4,6 @@ The thread that needs a connection opens it, so a connection error reaches the c
 with its real reason.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

@@ -1,7 +1,5 @@
 """Inspects, installs, upgrades or repairs the schema in an SQLite database."""
 
-from __future__ import annotations
-
 import re
 import sqlite3
 from functools import cache

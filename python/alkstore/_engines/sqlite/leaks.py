@@ -5,8 +5,6 @@ closes it. A blocked worker allocates too little to start a collection. Unlike a
 collection cannot affect a connection that is still in use.
 """
 
-from __future__ import annotations
-
 import gc
 import sys
 from contextlib import closing

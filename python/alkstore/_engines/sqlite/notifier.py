@@ -6,8 +6,6 @@ commits never make a consumer take the write lock. On Linux, the polls almost st
 writes to the file.
 """
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager

@@ -8,8 +8,6 @@ An open file description lock does not have that flaw, so this module repeats bo
 See https://sqlite.org/walformat.html#locks.
 """
 
-from __future__ import annotations
-
 import os
 import struct
 import sys

@@ -4,8 +4,6 @@ The watch opens none of the database's files, so it cannot release SQLite's lock
 when to poll: a commit becomes visible after its writes have been flushed, and nothing reports that.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import time

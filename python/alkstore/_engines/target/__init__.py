@@ -3,8 +3,6 @@
 No other package parses a target. Parsing never creates a file or opens a connection.
 """
 
-from __future__ import annotations
-
 import os
 import re
 

@@ -1,7 +1,5 @@
 """PostgreSQL URLs and libpq connection strings. No message here shows any part of a password."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Collection, Mapping

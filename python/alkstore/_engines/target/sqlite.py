@@ -1,7 +1,5 @@
 """SQLite file paths, and sqlite:// URLs as SQLAlchemy reads them."""
 
-from __future__ import annotations
-
 import os
 import re
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Reads the parents and children of batches. SQL: batches, child_jobs."""
 
-from __future__ import annotations
-
 from collections.abc import Sequence
 
 from ..jobs.dead_jobs import retrying

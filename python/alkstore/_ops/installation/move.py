@@ -1,7 +1,5 @@
 """Moves the data of an SQLite file to PostgreSQL, converting between the two engines' tables."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from ..._engines.installers import SCHEMA_VERSION

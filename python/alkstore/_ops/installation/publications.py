@@ -1,7 +1,5 @@
 """Finds the PostgreSQL publications that replicate alkstore's tables without naming them."""
 
-from __future__ import annotations
-
 from ..views import Views
 
 # A table that is published but not listed in pg_publication_rel is covered by FOR ALL TABLES or

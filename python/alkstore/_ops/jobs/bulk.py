@@ -1,7 +1,5 @@
 """Operations on many jobs, events or schedules, in batches that each commit on their own."""
 
-from __future__ import annotations
-
 import sqlite3
 import time
 import zlib
@@ -353,7 +351,7 @@ def decode_bound(bound: str) -> tuple[int, list[int]]:
         found_at, *job_ids = accumulate(map(int, text.split(b",", _PREVIEW_JOBS)))
         if stream.eof and all(0 <= number < 2**63 for number in (found_at, *job_ids)):
             return found_at, job_ids
-    except (ValueError, zlib.error):
+    except ValueError, zlib.error:
         pass
     raise InvalidOption(
         f"invalid_option: the confirmation {short_repr(bound)} is damaged; start the action again"

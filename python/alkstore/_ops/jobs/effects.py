@@ -1,7 +1,5 @@
 """Works out what an action on jobs will do. Every confirmation and command that acts shows it."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterable
 from typing import NamedTuple

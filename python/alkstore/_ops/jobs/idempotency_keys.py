@@ -1,7 +1,5 @@
 """Looks up an idempotency key, which can outlast its job. SQL: idempotency_keys."""
 
-from __future__ import annotations
-
 from typing import NamedTuple
 
 from ..views import Row, Views

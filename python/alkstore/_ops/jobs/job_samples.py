@@ -4,8 +4,6 @@ Each query reads only the start of an index (SQL: ops/job_order.sql), so a count
 bound. A router has no indexes, and its counts come from queue_stats.
 """
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from typing import NamedTuple

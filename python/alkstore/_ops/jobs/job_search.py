@@ -4,8 +4,6 @@ A search is a series of steps. Each step examines a bounded number of jobs in a 
 so a long search neither exceeds a statement_timeout nor holds back vacuum or WAL checkpoints.
 """
 
-from __future__ import annotations
-
 import hashlib
 import json
 import math
@@ -257,7 +255,7 @@ def decode(cursor: str, search: str) -> Position:
         position = Position(as_of, queue, stage, merged, crowded_at, tuple(key))
         if encode(position, search) == cursor:
             return position
-    except (ValueError, TypeError, RecursionError):
+    except ValueError, TypeError, RecursionError:
         pass
     raise invalid_cursor(cursor)
 

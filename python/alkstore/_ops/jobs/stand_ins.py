@@ -1,7 +1,5 @@
 """Finds the cancelled jobs whose handlers still hold a serial key. SQL: _jobs_by_stand_in."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable
 
 from ..views import Row, Views

@@ -1,7 +1,5 @@
 """Presents the doctor's findings to people. JSON, metrics and SQL use the findings' names."""
 
-from __future__ import annotations
-
 import re
 import shlex
 from collections.abc import Sequence

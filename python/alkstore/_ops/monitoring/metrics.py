@@ -1,7 +1,5 @@
 """Prometheus metrics, computed from the views. Requires the prometheus-client package."""
 
-from __future__ import annotations
-
 from collections import Counter, defaultdict
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from copy import copy

@@ -1,7 +1,5 @@
 """Statistics by task, and which tasks are slower or failing now. SQL: task_stats."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable, Iterable, Mapping
 from typing import NamedTuple

@@ -1,7 +1,5 @@
 """Time series of runs, durations and backlogs. SQL: task_activity, backlog_history."""
 
-from __future__ import annotations
-
 import json
 from collections import Counter
 from collections.abc import Mapping

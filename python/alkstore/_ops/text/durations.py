@@ -1,7 +1,5 @@
 """Durations on the command line, such as 90, 1.5, 90s, 5m and 1h30m."""
 
-from __future__ import annotations
-
 import math
 from argparse import ArgumentTypeError
 

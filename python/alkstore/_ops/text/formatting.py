@@ -1,7 +1,5 @@
 """Text formatting for the command line and the dashboard: tables, times, JSON and escaping."""
 
-from __future__ import annotations
-
 import json
 import re
 import unicodedata

@@ -4,8 +4,6 @@ The package and the doctor view write `alkstore COMMAND`. Pasted like that, a co
 ALKSTORE_URL instead of the Django project's database.
 """
 
-from __future__ import annotations
-
 import logging
 import re
 from collections.abc import Collection, Iterator

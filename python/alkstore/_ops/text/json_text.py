@@ -1,7 +1,5 @@
 """Reads and searches JSON as text, which may be truncated."""
 
-from __future__ import annotations
-
 import json
 import re
 
@@ -40,7 +38,7 @@ def task_name(payload: str) -> str | None:
             if key == "task":
                 return value if isinstance(value, str) else None
             separator = _NEXT_KEY.match(text, end)
-    except (ValueError, RecursionError):
+    except ValueError, RecursionError:
         pass
     return None
 

@@ -5,8 +5,6 @@ time, so it reads 2030-01-31+01:00 as one o'clock and 1801011200000 as a day in 
 reads the fraction in 03.5 as half a second.
 """
 
-from __future__ import annotations
-
 import re
 from argparse import ArgumentTypeError
 from datetime import UTC, date, datetime, time, timedelta, timezone

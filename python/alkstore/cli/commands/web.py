@@ -1,7 +1,5 @@
 """The `web` command, which serves the dashboard."""
 
-from __future__ import annotations
-
 import argparse
 import re
 from collections.abc import Iterable

@@ -1,7 +1,5 @@
 """Sets up the log of the commands that run a worker or a scheduler."""
 
-from __future__ import annotations
-
 import logging
 import time
 from functools import cache

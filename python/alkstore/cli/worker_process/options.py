@@ -1,7 +1,5 @@
 """The command-line options of a worker."""
 
-from __future__ import annotations
-
 from argparse import ArgumentParser, ArgumentTypeError
 from collections.abc import Mapping
 from typing import Any, NamedTuple

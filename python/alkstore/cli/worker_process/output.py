@@ -1,7 +1,5 @@
 """Keeps a broken standard output or standard error from failing the jobs of a worker command."""
 
-from __future__ import annotations
-
 import io
 import sys
 from typing import Any

@@ -8,8 +8,6 @@ cannot do on Windows. When the pipe closes, as it does if the supervisor is kill
 releases its jobs and exits.
 """
 
-from __future__ import annotations
-
 import logging
 import os
 import signal

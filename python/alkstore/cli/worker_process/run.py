@@ -1,7 +1,5 @@
 """The worker command: it loads an application, runs its worker and answers health checks."""
 
-from __future__ import annotations
-
 import logging
 import sys
 import threading

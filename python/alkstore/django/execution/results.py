@@ -1,7 +1,5 @@
 """Builds Django's TaskResult from a job's status and history."""
 
-from __future__ import annotations
-
 import re
 from types import SimpleNamespace
 from typing import Any

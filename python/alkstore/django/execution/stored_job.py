@@ -1,7 +1,5 @@
 """Reads all that the database knows about a job. SQL: get_status, get_job and get_history."""
 
-from __future__ import annotations
-
 from datetime import datetime
 from typing import Any, NamedTuple
 

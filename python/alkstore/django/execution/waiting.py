@@ -1,7 +1,5 @@
 """Waits for jobs on Django's store."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from asgiref.sync import sync_to_async

@@ -1,7 +1,5 @@
 """The module that Django loads for `"ENGINE": "alkstore.django.sqlite3"`."""
 
-from __future__ import annotations
-
 from typing import Any
 
 from django.db.backends.sqlite3 import base

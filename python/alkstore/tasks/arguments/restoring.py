@@ -4,8 +4,6 @@ One walk gives the value its hints, returns undeclared keys to a TypedDict, and 
 that any other class has dropped. The value shows which class pydantic chose for each object.
 """
 
-from __future__ import annotations
-
 import json
 from collections import deque
 from collections.abc import Collection, Hashable, Iterable, Iterator, Mapping

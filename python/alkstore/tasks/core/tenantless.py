@@ -1,7 +1,5 @@
 """The reads of a task after an explicit `using(tenant=None)`."""
 
-from __future__ import annotations
-
 from inspect import unwrap
 from typing import Any
 

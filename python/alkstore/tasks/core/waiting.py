@@ -6,8 +6,6 @@ its cancellation work even if the database hangs. Polling, unlike LISTEN, works 
 adds nothing to an ack.
 """
 
-from __future__ import annotations
-
 import asyncio
 import logging
 import math
@@ -112,7 +110,7 @@ def time_limit(timeout_s: Duration | None) -> float:
     return seconds("timeout_s", timeout_s, or_zero=True)
 
 
-def _sleeps(store: BaseStore[Any], waiter: _Waiter) -> Generator[float, None, None]:
+def _sleeps(store: BaseStore[Any], waiter: _Waiter) -> Generator[float]:
     """Have a waiter's job polled, and yield how long to sleep until the wait is over."""
     store = store._sync_store
     with _lock:

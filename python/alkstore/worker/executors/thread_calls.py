@@ -1,7 +1,5 @@
 """The calls that async handlers make in threads, which a cancellation cannot stop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import threading

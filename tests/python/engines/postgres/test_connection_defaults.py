@@ -1,7 +1,5 @@
 """The URL, a service file and the environment override the default connection parameters."""
 
-from __future__ import annotations
-
 import gc
 import warnings
 

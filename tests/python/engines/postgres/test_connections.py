@@ -1,7 +1,5 @@
 """The connection pool: lost connections, unreachable servers, exhaustion and session names."""
 
-from __future__ import annotations
-
 import socket
 import threading
 import time

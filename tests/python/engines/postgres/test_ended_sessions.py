@@ -1,7 +1,5 @@
 """Every error that ends the session is an outage, whatever its code."""
 
-from __future__ import annotations
-
 import asyncio
 import pickle
 from contextlib import closing

@@ -1,7 +1,5 @@
 """Long-running loops on PostgreSQL log transient errors and recover from them."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

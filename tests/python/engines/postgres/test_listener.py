@@ -1,7 +1,5 @@
 """[poll-net] The notifier finds jobs that come without a notification. Consumers do not poll."""
 
-from __future__ import annotations
-
 import random
 import time
 from concurrent.futures import ThreadPoolExecutor

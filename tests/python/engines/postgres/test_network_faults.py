@@ -1,7 +1,5 @@
 """No job pays for a lost reply or for another job's locked row, directly or behind PgBouncer."""
 
-from __future__ import annotations
-
 from contextlib import ExitStack
 from urllib.parse import urlsplit
 

@@ -1,7 +1,5 @@
 """Graceful shutdown of a worker while the network to PostgreSQL drops all traffic."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Background connections run at READ COMMITTED behind PgBouncer, whatever the default level is."""
 
-from __future__ import annotations
-
 from collections import Counter
 from collections.abc import Iterator
 from contextlib import closing, contextmanager

@@ -1,7 +1,5 @@
 """The behavior in docs/operations/failover.md, with streaming standbys and crashing primaries."""
 
-from __future__ import annotations
-
 import shlex
 import threading
 from collections.abc import Iterator

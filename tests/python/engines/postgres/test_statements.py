@@ -1,7 +1,5 @@
 """The prepared statements and the ping of pooled connections."""
 
-from __future__ import annotations
-
 import os
 import pickle
 import resource

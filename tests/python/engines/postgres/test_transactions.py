@@ -1,7 +1,5 @@
 """Calls in the caller's transaction on PostgreSQL."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import psycopg

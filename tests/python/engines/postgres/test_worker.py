@@ -1,7 +1,5 @@
 """Workers on PostgreSQL: connection counts, lost connections and rows locked by handlers."""
 
-from __future__ import annotations
-
 import threading
 import time
 from collections import Counter

@@ -1,7 +1,5 @@
 """Sharing an SQLite database and its connections with the application."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import threading

@@ -1,7 +1,5 @@
 """The durability settings of a store's connections. The caller's connections keep their own."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """A database file that is mounted by itself, deleted or replaced, or not the file of a `tx`."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 import shutil

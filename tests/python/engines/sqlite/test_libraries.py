@@ -1,7 +1,5 @@
 """Using one file from both Python's SQLite library and a second copy of SQLite."""
 
-from __future__ import annotations
-
 import subprocess
 import sys
 from collections.abc import Iterator

@@ -1,7 +1,5 @@
 """Fairness and progress when many processes compete for one SQLite file's write lock."""
 
-from __future__ import annotations
-
 import itertools
 import multiprocessing
 import time

@@ -1,7 +1,5 @@
 """The size of the WAL, backups during writes, and the notice about the WAL-reset bug."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 import sys

@@ -1,7 +1,5 @@
 """Workers on SQLite while other connections hold the write lock."""
 
-from __future__ import annotations
-
 import sqlite3
 import sys
 import threading

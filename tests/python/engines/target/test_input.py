@@ -1,7 +1,5 @@
 """Database targets as people type them are read correctly or refused, and never leak a password."""
 
-from __future__ import annotations
-
 import os
 import random
 import re

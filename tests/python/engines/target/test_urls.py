@@ -1,7 +1,5 @@
 """Database URLs: which database they name, and what their parameters do."""
 
-from __future__ import annotations
-
 import os
 import sqlite3
 

@@ -1,7 +1,5 @@
 """Fixtures with dedicated PostgreSQL servers, for tests of query costs and of the doctor."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 
 import pytest

@@ -1,7 +1,5 @@
 """Tests that an ack which waits for a lock records every job that it deletes."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing
 

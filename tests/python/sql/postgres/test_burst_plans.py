@@ -4,8 +4,6 @@ A queue is often empty when autovacuum visits it. All indexes then look equally 
 planner, including those that a statement would have to read from end to end.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from functools import partial
 from operator import sub

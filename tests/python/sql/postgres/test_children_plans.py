@@ -1,7 +1,5 @@
 """[plans] Ending a child and checking a parent cost the same in a batch of any size."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.postgres_costs import CLAIMED, READY, Session

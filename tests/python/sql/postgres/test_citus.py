@@ -1,7 +1,5 @@
 """The Citus scripts, on plain PostgreSQL: stand-ins for Citus's functions record their calls."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import psycopg

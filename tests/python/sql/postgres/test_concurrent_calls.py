@@ -1,7 +1,5 @@
 """Concurrent calls on the same jobs from several PostgreSQL sessions."""
 
-from __future__ import annotations
-
 from collections.abc import Callable
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack

@@ -1,7 +1,5 @@
 """[get-status] [progress] [result] A job is read or reports progress while it is being ended."""
 
-from __future__ import annotations
-
 from concurrent.futures import ThreadPoolExecutor
 
 import psycopg

@@ -1,7 +1,5 @@
 """[plans] What it costs to count the jobs of one queue, or of all queues, on PostgreSQL."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.postgres_costs import DELAYED, READY, STORE_KEYED, Session

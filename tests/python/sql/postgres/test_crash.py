@@ -3,8 +3,6 @@
 The server runs with fsync and synchronous_commit on.
 """
 
-from __future__ import annotations
-
 import multiprocessing
 import os
 import signal

@@ -3,8 +3,6 @@
 Findings that also exist on SQLite are tested in tests/sql/postgres/ops/doctor.sql.
 """
 
-from __future__ import annotations
-
 import struct
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """The doctor's findings about privileges and names, and which roles can see them."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

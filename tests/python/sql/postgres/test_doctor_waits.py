@@ -1,7 +1,5 @@
 """[doctor] The doctor identifies the transaction that blocks calls or delays a stream."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

@@ -1,7 +1,5 @@
 """[dump] pg_dump and restore into another server, of a later version if one is available."""
 
-from __future__ import annotations
-
 import json
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """Firing schedules with psql's \\watch and with pg_cron, as in docs/guides/periodic-jobs.md."""
 
-from __future__ import annotations
-
 import signal
 import subprocess
 from datetime import timedelta

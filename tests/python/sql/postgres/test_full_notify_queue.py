@@ -1,7 +1,5 @@
 """[wake] [notify] A full NOTIFY queue fails notify(), but not calls that only send wake-ups."""
 
-from __future__ import annotations
-
 from contextlib import closing
 
 import psycopg

@@ -3,8 +3,6 @@
 After an expensive index scan, a session remembers where it ended and starts there for one second.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from statistics import mean

@@ -1,7 +1,5 @@
 """Installing on PostgreSQL with psql and with the single-file installer, and uninstalling."""
 
-from __future__ import annotations
-
 import itertools
 import os
 import re

@@ -1,7 +1,5 @@
 """On PostgreSQL, keys and pauses cost nothing when unused, and little when there are many."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.postgres_costs import CLAIM, READY, STORE_KEYED, Session

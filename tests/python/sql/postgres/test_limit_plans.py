@@ -1,7 +1,5 @@
 """[plans] The cost of calls on a limited queue on PostgreSQL does not grow with its backlog."""
 
-from __future__ import annotations
-
 from statistics import median
 
 import pytest

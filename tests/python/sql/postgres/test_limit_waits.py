@@ -1,7 +1,5 @@
 """[limit-wait] How long a claim on a limited queue waits, and what it does before the wait."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """[sequences] Moving a database by logical replication, with and without the documented step."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from contextlib import closing

@@ -1,7 +1,5 @@
 """[wake] The notifications that a listening PostgreSQL session receives for each call."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import closing
 

@@ -4,8 +4,6 @@ Searching an array of the paused names for each job takes quadratic time, but ac
 No counter shows that cost, so these tests read the executed plans.
 """
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

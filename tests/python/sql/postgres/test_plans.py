@@ -1,7 +1,5 @@
 """The cost of calls on PostgreSQL does not depend on the number of jobs or on stale statistics."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.postgres_costs import (

@@ -1,7 +1,5 @@
 """What each login role is allowed to do, and that a hostile role cannot gain more."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from pathlib import Path
 

@@ -1,7 +1,5 @@
 """[privileges] After a restore without privileges, a grant gives a role that role and no more."""
 
-from __future__ import annotations
-
 import subprocess
 
 import psycopg

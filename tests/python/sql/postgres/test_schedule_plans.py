@@ -1,7 +1,5 @@
 """[plans] The cost of calendar schedules on PostgreSQL."""
 
-from __future__ import annotations
-
 from statistics import median
 
 import pytest

@@ -1,7 +1,5 @@
 """[settle-batch] The outcomes that settle_batch applies together on PostgreSQL."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """[shared-limit] Locks, snapshots and notifications under a shared limit."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 

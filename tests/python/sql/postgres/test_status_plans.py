@@ -1,7 +1,5 @@
 """[plans] The calls for status, progress and results cost the same with any number of records."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.postgres_costs import Session

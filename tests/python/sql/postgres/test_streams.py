@@ -3,8 +3,6 @@
 tests/sql/isolation/stream.spec tests specific interleavings.
 """
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
 from contextlib import closing

@@ -1,7 +1,5 @@
 """[active-tenants] [claim-next-bounds] The cost of finding tenants after many finished jobs."""
 
-from __future__ import annotations
-
 import psycopg
 import pytest
 

@@ -1,7 +1,5 @@
 """[tenant-wake] The notifications that the channel of a prefix receives."""
 
-from __future__ import annotations
-
 from itertools import takewhile
 
 import psycopg

@@ -1,7 +1,5 @@
 """Traps that an unprivileged role could set for the installer or for a more privileged user."""
 
-from __future__ import annotations
-
 import os
 import re
 from collections.abc import Callable, Iterator

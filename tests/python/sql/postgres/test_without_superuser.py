@@ -1,7 +1,5 @@
 """The documented installation and grants, run by the roles that a managed service offers."""
 
-from __future__ import annotations
-
 import os
 import re
 import subprocess

@@ -1,7 +1,5 @@
 """[plans] The cost of settle_batch, claim_with_capacity and find_claims on PostgreSQL."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import contextmanager
 from statistics import median

@@ -1,7 +1,5 @@
 """No call on SQLite scans a table that has grown since it was analyzed."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterable, Iterator
 

@@ -1,7 +1,5 @@
 """The cost of task statistics and backlog samples on SQLite, and their extreme values."""
 
-from __future__ import annotations
-
 import json
 from typing import Any
 

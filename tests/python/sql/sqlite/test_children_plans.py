@@ -1,7 +1,5 @@
 """[plans] A call costs the same in a batch of any size or depth, with any planner statistics."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.sqlite_costs import STATISTICS

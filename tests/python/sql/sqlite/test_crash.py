@@ -4,8 +4,6 @@ job.
 The environment variable KILLS sets the number of kills, for example KILLS=200.
 """
 
-from __future__ import annotations
-
 import json
 import multiprocessing
 import os

@@ -3,8 +3,6 @@
 The findings themselves are tested in tests/sql/sqlite/ops/doctor.sql.
 """
 
-from __future__ import annotations
-
 import os
 import pty
 import sqlite3

@@ -3,8 +3,6 @@
 The old versions are simulated here. `make matrix` tests a real old library.
 """
 
-from __future__ import annotations
-
 import sqlite3
 import time
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """The cost of jobs with keys on SQLite does not depend on how many there are."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.sql.sqlite_plans import CLAIM, NEXT_DUE, READY, Database, by_id

@@ -1,7 +1,5 @@
 """[plans] The cost of calls on a limited queue on SQLite does not grow with its backlog."""
 
-from __future__ import annotations
-
 from contextlib import closing
 from typing import Any
 

@@ -4,8 +4,6 @@ The tests record SQLite's file operations with apsw. From a prefix of that recor
 image that has all synced writes and a random selection of the others.
 """
 
-from __future__ import annotations
-
 import json
 import random
 from collections.abc import Callable, Iterator

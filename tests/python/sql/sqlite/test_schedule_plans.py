@@ -1,7 +1,5 @@
 """[plans] The cost of calendar schedules on SQLite."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """[dump] A database with alkstore's schema and no rows works like a new installation."""
 
-from __future__ import annotations
-
 import sqlite3
 import subprocess
 from contextlib import closing

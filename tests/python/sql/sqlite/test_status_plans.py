@@ -1,7 +1,5 @@
 """[plans] Statuses, progress and results cost the same beside any number of jobs."""
 
-from __future__ import annotations
-
 import pytest
 
 from tests.python.helpers.sqlite_costs import StepCounter

@@ -1,7 +1,5 @@
 """Progress and results after the installer has replaced a lost table."""
 
-from __future__ import annotations
-
 from pathlib import Path
 
 import pytest

@@ -1,7 +1,5 @@
 """The cost of stream calls on SQLite, compared between a short stream and a long one."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """Tenants on SQLite: costs, idle calls, lost tables and the upgrade."""
 
-from __future__ import annotations
-
 import sqlite3
 from contextlib import closing
 from pathlib import Path

@@ -1,7 +1,5 @@
 """[plans] The cost of settle_batch, claim_with_capacity and find_claims on SQLite."""
 
-from __future__ import annotations
-
 from typing import Any
 
 import pytest

@@ -1,7 +1,5 @@
 """What an `App` or a Django project tells the runner about itself."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, NamedTuple, TypeAlias
 

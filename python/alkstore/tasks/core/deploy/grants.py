@@ -1,7 +1,5 @@
 """The privileges of a worker's role, and the error that names every grant that it lacks."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Mapping, Sequence
 from typing import Any, NamedTuple, cast
 

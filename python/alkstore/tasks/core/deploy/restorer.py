@@ -4,8 +4,6 @@ Only the declarations of the running worker that started last are restored, so t
 undo each other's changes in a loop.
 """
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Callable, Iterator

@@ -6,8 +6,6 @@ For a schedule, it only has to last until the running workers have read it. For 
 informs later workers that no longer declare it, so the workers that do declare it renew it.
 """
 
-from __future__ import annotations
-
 import hashlib
 import re
 import secrets

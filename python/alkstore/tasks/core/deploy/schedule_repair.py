@@ -1,7 +1,5 @@
 """`repair_schedules()`: makes the schedules from `Task.schedule()` follow a changed task."""
 
-from __future__ import annotations
-
 import time
 from collections.abc import Callable, Iterable
 from dataclasses import replace

@@ -1,7 +1,5 @@
 """The queue settings that an application declares: limits, history, and notices of dead jobs."""
 
-from __future__ import annotations
-
 import logging
 import shlex
 from collections.abc import Collection, Iterable

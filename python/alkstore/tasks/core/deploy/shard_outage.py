@@ -1,7 +1,5 @@
 """Keeps an application's worker going while a shard of a router is down."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections import defaultdict
@@ -107,7 +105,7 @@ def despite_outage(
             while not (settled.is_set() or stop.is_set()):
                 try:
                     stop.wait(fire_reachable(session.calls, session.execute))
-                except (Busy, Unavailable):
+                except Busy, Unavailable:
                     stop.wait(OUTAGE_FIRE_S)
 
     def run() -> None:

@@ -1,7 +1,5 @@
 """Reports the schedules from `Task.schedule()` whose task has changed since they were stored."""
 
-from __future__ import annotations
-
 import logging
 from collections import Counter
 from collections.abc import Collection

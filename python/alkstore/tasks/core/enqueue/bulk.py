@@ -1,7 +1,5 @@
 """Validates the calls of a bulk enqueue, and combines their options with the task's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Sequence
 from typing import Any, TypeVar
 

@@ -1,7 +1,5 @@
 """Continuations: acking a running job together with the enqueue of the jobs that follow it."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Callable
 from dataclasses import dataclass

@@ -1,7 +1,5 @@
 """Debouncing: an enqueue that replaces and postpones the waiting job with its `unique_key`."""
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 

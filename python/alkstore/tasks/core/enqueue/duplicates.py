@@ -1,7 +1,5 @@
 """Enqueues a bulk or a batch in which jobs can be duplicates. This takes a statement for each."""
 
-from __future__ import annotations
-
 from collections import defaultdict
 from collections.abc import Container, Mapping, Sequence
 from typing import Any

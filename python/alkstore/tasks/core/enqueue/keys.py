@@ -1,7 +1,5 @@
 """The keys that a task declares as format strings, such as `serial_key="order {order_id}"`."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Mapping, Sequence
 from datetime import date, time

@@ -1,7 +1,5 @@
 """The hooks of tasks: middleware around enqueue calls and attempts, and lifespans."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence

@@ -1,7 +1,5 @@
 """Finds arguments outside a payload's `args` and `kwargs`, which the task would never receive."""
 
-from __future__ import annotations
-
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
 

@@ -1,7 +1,5 @@
 """Keeps the value that a task returns. A failure to do so never fails the task."""
 
-from __future__ import annotations
-
 import json
 import logging
 import re
@@ -118,7 +116,7 @@ def _always_returns_value(function: Any) -> bool:
     """True if the return annotation excludes None. It may name types that cannot be imported."""
     try:
         annotation = str(function.__annotations__["return"])
-    except (AttributeError, KeyError, NameError):
+    except AttributeError, KeyError, NameError:
         return False
     outer = re.sub(r"(?<!Union)(?<!Annotated)\[[^][]*\]", "", annotation)  # as in dict[str, Any]
     return not re.search(r"\b(None|NoneType|Optional|Any|object)\b", outer)

@@ -1,7 +1,5 @@
 """Keeps the django-tenants schema that a job selects from reaching later jobs, or its caller."""
 
-from __future__ import annotations
-
 import sys
 from collections.abc import Iterator
 from contextlib import contextmanager

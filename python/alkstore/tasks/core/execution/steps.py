@@ -101,7 +101,7 @@ class Steps:
         try:
             if (value := await self.call(job)) is not None:
                 check_result(value)
-        except (CancelledError, SystemExit):
+        except CancelledError, SystemExit:
             if stop := job._state.stop:
                 _raise_stop(stop)  # middleware would not take a cancellation for a failure
             raise

@@ -1,7 +1,5 @@
 """Runs a sync task from an async handler."""
 
-from __future__ import annotations
-
 import asyncio
 import inspect
 from collections.abc import Callable

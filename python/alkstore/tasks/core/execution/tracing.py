@@ -1,7 +1,5 @@
 """OpenTelemetry tracing for tasks. It needs the `opentelemetry-api` package."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 

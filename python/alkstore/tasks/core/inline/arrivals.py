@@ -1,7 +1,5 @@
 """The jobs that other calls may have stored, but have not begun to run."""
 
-from __future__ import annotations
-
 from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar

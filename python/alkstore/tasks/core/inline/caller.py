@@ -1,7 +1,5 @@
 """Connects the sync code that runs inline jobs with the caller's thread and event loop."""
 
-from __future__ import annotations
-
 import asyncio
 import os
 from collections.abc import Callable, Coroutine

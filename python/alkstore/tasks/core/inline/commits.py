@@ -3,8 +3,6 @@
 A rollback to a savepoint needs no handling here: inline mode skips the jobs that no longer exist.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, contextmanager
 from functools import partial

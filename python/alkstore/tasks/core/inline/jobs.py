@@ -1,7 +1,5 @@
 """Claims the jobs of one enqueue call, and leaves all others in their queues."""
 
-from __future__ import annotations
-
 import time
 from collections import defaultdict
 from collections.abc import Callable, Iterator

@@ -1,7 +1,5 @@
 """A store whose calls join the caller's transaction, in which alone its new jobs are visible."""
 
-from __future__ import annotations
-
 import asyncio
 from collections.abc import Iterator
 from contextlib import contextmanager

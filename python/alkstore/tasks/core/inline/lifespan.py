@@ -1,7 +1,5 @@
 """Shares one lifespan among the inline calls that overlap, so that none closes another's."""
 
-from __future__ import annotations
-
 from collections.abc import Iterator
 from contextlib import ExitStack, contextmanager
 from contextvars import ContextVar, copy_context

@@ -7,8 +7,6 @@ A file has one JSON value on each line. The first identifies the file itself, be
 lock on a copy.
 """
 
-from __future__ import annotations
-
 import errno
 import json
 import os

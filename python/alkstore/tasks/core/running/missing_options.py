@@ -1,7 +1,5 @@
 """Warns about jobs that lack their task's options, as those from SQL or another language can."""
 
-from __future__ import annotations
-
 import logging
 from contextlib import suppress
 from typing import Any

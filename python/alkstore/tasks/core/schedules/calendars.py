@@ -1,7 +1,5 @@
 """When a periodic task runs: at an interval, daily at a local time, or by a cron expression."""
 
-from __future__ import annotations
-
 import re
 import warnings
 from collections import deque
@@ -239,7 +237,7 @@ def _check_shared_fields(calendar: Calendar) -> None:
         raise _invalid(zone, "has no IANA name. Pass a name, or ZoneInfo('Europe/Berlin').")
     try:
         ZoneInfo(name)
-    except (ZoneInfoNotFoundError, ValueError, TypeError, OSError):
+    except ZoneInfoNotFoundError, ValueError, TypeError, OSError:
         raise _invalid(
             zone,
             "is not a known time zone. Use an IANA name, such as 'Europe/Berlin' or 'UTC'. "

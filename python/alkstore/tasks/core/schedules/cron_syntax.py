@@ -1,7 +1,5 @@
 """The text of cron expressions: other spellings, and explanations of what is wrong with them."""
 
-from __future__ import annotations
-
 import re
 from collections.abc import Iterator
 from datetime import UTC, datetime
@@ -109,7 +107,7 @@ def _normalize_field(field: _Field, text: str) -> str | None:
         text = _RANGE_TO_SUNDAY.sub(r"\1-7", text)
     try:
         CronSim(" ".join(text if each is field else "*" for each in _FIELDS), datetime.now(UTC))
-    except (CronSimError, TypeError, AssertionError):  # the others: `1#2,5L/2`
+    except CronSimError, TypeError, AssertionError:  # the others: `1#2,5L/2`
         return None
     return text
 

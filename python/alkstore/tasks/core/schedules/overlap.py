@@ -3,8 +3,6 @@
 They are stored as ordinary options.
 """
 
-from __future__ import annotations
-
 from collections.abc import Mapping
 from typing import Any
 from zlib import crc32

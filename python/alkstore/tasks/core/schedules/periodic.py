@@ -1,7 +1,5 @@
 """Periodic tasks: keeps the stored schedules in step with an application's declarations."""
 
-from __future__ import annotations
-
 import logging
 import threading
 from collections.abc import Container, Iterator, Sequence

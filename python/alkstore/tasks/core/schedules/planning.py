@@ -1,7 +1,5 @@
 """Computes which run times of a task's calendar to store. It does not use the database."""
 
-from __future__ import annotations
-
 from datetime import datetime, timedelta
 from itertools import islice, takewhile
 from typing import Any

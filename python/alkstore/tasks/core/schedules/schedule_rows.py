@@ -4,8 +4,6 @@ The schedule enqueues the task's own job. Its `payload` holds the declaration, f
 scheduler can compute further run times for a calendar.
 """
 
-from __future__ import annotations
-
 import json
 from collections.abc import Container, Iterator, Mapping
 from contextlib import suppress
@@ -118,7 +116,7 @@ class Declaration(NamedTuple):
                     schedule = _parse_schedule(*fields, when.get("catch_up", "all"))
             job, options, own_queue = data["job"], data["options"], data.get("own_queue")
             return cls(data["app"], task, schedule, queue, job, options, key, own_queue)
-        except (LookupError, TypeError, AttributeError, ValueError, RecursionError):
+        except LookupError, TypeError, AttributeError, ValueError, RecursionError:
             return None
 
     def stored_form(self) -> dict[str, Any]:

@@ -3,8 +3,6 @@
 This needs only the stored declarations, so it serves the schedules of all applications.
 """
 
-from __future__ import annotations
-
 import logging
 import time
 from collections.abc import Callable, Iterator

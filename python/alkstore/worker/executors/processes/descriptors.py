@@ -1,7 +1,5 @@
 """Detects a child process whose handlers have leaked its file descriptors."""
 
-from __future__ import annotations
-
 import errno
 import os
 import sys

@@ -4,8 +4,6 @@ The worker writes the reason to shared memory and signals the child. It never se
 another job, so a late signal cannot reach one.
 """
 
-from __future__ import annotations
-
 import os
 import sys
 import threading

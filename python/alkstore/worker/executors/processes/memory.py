@@ -1,7 +1,5 @@
 """Measures the memory of a child process, for `max_memory_mb`."""
 
-from __future__ import annotations
-
 import mmap
 import os
 import sys

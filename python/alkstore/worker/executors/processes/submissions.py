@@ -1,7 +1,5 @@
 """The jobs that have been submitted to the child processes and have no outcome yet."""
 
-from __future__ import annotations
-
 import threading
 from collections import deque
 from collections.abc import Callable

@@ -1,7 +1,5 @@
 """Starts, interrupts and kills a child process on Unix, with signals and a watchdog process."""
 
-from __future__ import annotations
-
 import faulthandler
 import os
 import select

@@ -1,7 +1,5 @@
 """The Windows API calls that the standard library does not offer."""
 
-from __future__ import annotations
-
 import ctypes
 import subprocess
 import sys

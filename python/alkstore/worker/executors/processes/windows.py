@@ -4,8 +4,6 @@ A job object takes the place of the watchdog. Windows has no signals between pro
 in the child receives the worker's requests on a second socket.
 """
 
-from __future__ import annotations
-
 import faulthandler
 import marshal
 import os
