@@ -2,20 +2,17 @@
 
 from collections.abc import Callable, Iterable, Sequence
 from statistics import median
-from typing import NamedTuple, TypeVar
+from typing import NamedTuple
 
 from bench.harness.report import short
 
-Case = TypeVar("Case")
-Result = TypeVar("Result")
 
-
-def in_order(cases: Iterable[Case], number: int) -> list[Case]:
+def in_order[Case](cases: Iterable[Case], number: int) -> list[Case]:
     """Reverse every second round, so that a drift in the machine's speed affects cases equally."""
     return list(cases)[:: -1 if number % 2 else 1]
 
 
-def interleave(
+def interleave[Case, Result](
     cases: Iterable[Case], measure: Callable[[Case], Result], rounds: int
 ) -> dict[Case, list[Result]]:
     """Measure every case once in each round, and return the results by case."""

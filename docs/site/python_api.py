@@ -4,6 +4,7 @@ import ast
 import inspect
 import pkgutil
 import re
+from annotationlib import Format, get_annotations
 from collections.abc import Iterator
 from functools import cache, cached_property
 from importlib import import_module
@@ -116,14 +117,19 @@ def _variables(
     The documentation is a string below the assignment, or `#:` comments above it.
     """
     for node, following in pairwise([*body, ast.Pass()]):
-        if not isinstance(node, ast.Assign | ast.AnnAssign):
+        if not isinstance(node, ast.Assign | ast.AnnAssign | ast.TypeAlias):
             continue
         above = (line.strip() for line in reversed(lines[: node.lineno - 1]))
         comments = list(takewhile(lambda line: line.startswith("#:"), above))
         doc = "\n".join(line[3:] for line in reversed(comments))
         doc = ast.get_docstring(ast.Module([following], [])) or doc
         kind = ast.unparse(node.annotation) if isinstance(node, ast.AnnAssign) else ""
-        for target in node.targets if isinstance(node, ast.Assign) else [node.target]:
+        match node:
+            case ast.Assign(targets=targets):
+                pass
+            case ast.AnnAssign(target=only) | ast.TypeAlias(name=only):
+                targets = [only]
+        for target in targets:
             if name := re.fullmatch(rf"{re.escape(prefix)}(\w+)", ast.unparse(target)):
                 yield name[1], kind, doc
 
@@ -138,7 +144,7 @@ def signature(name: str, function: Any) -> str:
     """The signature for a sync caller, with keyword options spelled out."""
     annotations = _annotations(function, "SyncTx")
     parts: list[str] = []
-    for each in inspect.signature(function).parameters.values():
+    for each in inspect.signature(function, annotation_format=Format.STRING).parameters.values():
         kind = annotations.get(each.name, each.annotation)
         if each.kind in (each.KEYWORD_ONLY, each.VAR_KEYWORD) and not any(
             part.startswith("*") for part in parts
@@ -178,9 +184,9 @@ def _annotations(function: Any, caller: str) -> dict[str, str]:
     """The annotations of the last, most general overload for this kind of caller."""
     if inspect.isclass(function):
         return {}
-    overloads = [each.__annotations__ for each in get_overloads(function)]
+    overloads = [get_annotations(each, format=Format.STRING) for each in get_overloads(function)]
     matching = [each for each in overloads if f"[{caller}]" in next(iter(each.values()))]
-    return dict(matching[-1] if matching else function.__annotations__)
+    return matching[-1] if matching else get_annotations(function, format=Format.STRING)
 
 
 def _result(function: Any, annotation: str) -> str:

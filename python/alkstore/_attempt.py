@@ -4,12 +4,12 @@ A `JobHandle` carries this state for them. The binding reads only the fields of 
 """
 
 from collections.abc import Callable
-from typing import Any, Literal, NamedTuple, TypeAlias
+from typing import Any, Literal, NamedTuple
 
 from ._calls import Call, Calls
 from ._calls.status import ChildResult
 
-Reason: TypeAlias = Literal["timeout", "cancelled", "shutdown"]
+type Reason = Literal["timeout", "cancelled", "shutdown"]
 
 
 class Stop(NamedTuple):
@@ -73,4 +73,4 @@ class AttemptState:
         return self.stop is not None and self.stop.reason == "timeout"
 
 
-RestoreChildren: TypeAlias = Callable[[Calls, Call[list[ChildResult]]], Call[list[ChildResult]]]
+type RestoreChildren = Callable[[Calls, Call[list[ChildResult]]], Call[list[ChildResult]]]

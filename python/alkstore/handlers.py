@@ -9,19 +9,17 @@ from contextvars import ContextVar
 from datetime import timedelta
 from functools import partial
 from types import AsyncGeneratorType, CoroutineType, GeneratorType
-from typing import Any, NamedTuple, Protocol, TypeVar, cast
+from typing import Any, NamedTuple, Protocol, cast
 
 from ._calls.arguments import Duration, whole_seconds
 from ._calls.methods import PendingBool
 from .errors import Busy, InvalidOption, Unavailable
 
-F = TypeVar("F")
-
 _COLLECTIONS = (list, tuple, set, frozenset, deque, dict)
 _PLAIN = (type(None), str, int, float, bool, bytes)
 
 
-def validate_handler(handler: F) -> F:
+def validate_handler[F](handler: F) -> F:
     """Return the handler. Raise TypeError if it is not callable, or is a generator function."""
     if not callable(handler) or is_generator(handler):
         raise TypeError(f"a handler must be a function or a coroutine function, not {handler!r}")

@@ -173,10 +173,6 @@ class Progress(NamedTuple("Progress", [("remaining", int), ("dead", int), ("canc
         return f"Progress({', '.join(parts)})"
 
 
-# pydantic 2.9 takes every annotation of a named tuple for one of its fields.
-Progress.__annotations__ = dict.fromkeys(Progress._fields, int)
-
-
 def to_progress(row: Sequence[Any] | None) -> Progress:
     remaining, dead, cancelled, total, succeeded, state = row or (0, 0, 0, 0, 0, None)
     # Programs poll until `remaining` is 0, and the counts of an ended batch never change.

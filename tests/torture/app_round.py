@@ -6,7 +6,7 @@ import time
 from collections.abc import Callable
 from contextlib import closing
 from functools import partial
-from typing import Any, TypeVar
+from typing import Any
 
 from tests.model.drivers import JOB_COLUMNS
 from tests.torture import app_waits, audit_app
@@ -26,8 +26,6 @@ from tests.torture.database import JOB_TABLE, Driver, call_sql, install
 from tests.torture.fault_injector import FaultInjector
 from tests.torture.journal import read
 from tests.torture.supervisor import Role, Supervisor, processes
-
-T = TypeVar("T")
 
 COMMON_FAULTS = {
     "kill_process": 3, "kill_worker": 2, "kill_parent": 1, "kill_child": 1, "stop_worker": 2,
@@ -110,7 +108,7 @@ class AppRound(FaultInjector):
         process.join(600)
         assert process.exitcode == 0, f"{name} failed: see {self.folder}/{name}.log"
 
-    def query(self, action: Callable[[Driver], T]) -> T:
+    def query[T](self, action: Callable[[Driver], T]) -> T:
         """Run `action` on a new connection, and repeat it if a fault makes it fail."""
         for _ in range(CHECKS_WITHOUT_PROGRESS):
             with self.ignoring_errors(), closing(self.connect()) as driver:

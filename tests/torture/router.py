@@ -68,7 +68,7 @@ class Run:
         self.routers = [self.start_server(f"router{number}").url for number in ROUTERS]
         first, second = self.routers
         front.make(first, [self.shards[0].url])
-        rows(first, ROUTER_SETUP.format(*map(option, ROUTERS, self.routers)))
+        rows(first, ROUTER_SETUP.format(*map(option, ROUTERS, self.routers, strict=False)))
         front.psql(second, subprocess.check_output(["pg_dump", first], text=True))
         apps = [App(f"{url}?connect_timeout=300", name="torture") for url in self.routers]
         self.tasks = [declare(app) for app in apps]

@@ -12,7 +12,7 @@ from collections.abc import Iterable, Mapping
 from dataclasses import dataclass
 from datetime import UTC, date, datetime, timedelta
 from numbers import Real
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import UUID
 
 from ..errors import InvalidName, InvalidOption, InvalidPayload
@@ -32,7 +32,7 @@ _encode_json = json.JSONEncoder(allow_nan=False).encode
 _SHORT_REPR = reprlib.Repr()
 _SHORT_REPR.maxstring = _SHORT_REPR.maxother = 80
 
-Duration: TypeAlias = int | float | timedelta
+type Duration = int | float | timedelta
 
 _SECOND = timedelta(seconds=1)
 _LAST_SECOND = 253_402_300_799  # of the year 9999
@@ -281,7 +281,7 @@ def payload_text(payload: Any) -> str:
         raise InvalidPayload(
             f"invalid_payload: the payload cannot be encoded as JSON: {error}. "
             "Use only dicts, lists, strings, finite numbers, booleans and None."
-        ) from None  # since Python 3.14, the error's notes quote the keys of dicts
+        ) from None  # the error's notes quote the keys of dicts
 
 
 def batch_of(payloads: Iterable[Any]) -> Iterable[Any]:

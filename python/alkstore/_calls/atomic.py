@@ -3,12 +3,9 @@
 from collections.abc import Callable, Iterable
 from contextlib import suppress
 from functools import partial
-from typing import TypeVar
 
 from ..errors import InvalidOption
 from . import Call, Calls, Execute, Script, no_result_set, value
-
-T = TypeVar("T")
 
 # Settings of a PostgreSQL transaction.
 READ_COMMITTED = Call("SET TRANSACTION ISOLATION LEVEL READ COMMITTED", (), no_result_set)
@@ -29,7 +26,7 @@ class Savepoint:
         self.rollback = Call(f"ROLLBACK TO {name}", (), no_result_set)
         self.release = Call(f"RELEASE {name}", (), no_result_set)
 
-    def around(self, script: Script[T]) -> Script[T]:
+    def around[T](self, script: Script[T]) -> Script[T]:
         """Run a script, and undo its changes if it fails or is interrupted."""
         try:
             yield self.begin
@@ -52,7 +49,7 @@ class Savepoint:
 _BATCH = Savepoint("alkstore_batch")
 
 
-def atomically(
+def atomically[T](
     calls: Calls, script: Callable[[], Script[T]], is_one_statement: bool = False
 ) -> Call[T]:
     """Run a script in a `tx` so that it cannot commit in part, even in autocommit mode.
@@ -73,7 +70,7 @@ def _is_in_block() -> Script[bool]:
     return bool((yield Call(sql, (), value)) == "on")
 
 
-def _in_transaction(script: Callable[[], Script[T]]) -> Script[T]:
+def _in_transaction[T](script: Callable[[], Script[T]]) -> Script[T]:
     if not (yield from _is_in_block()):
         raise InvalidOption(
             "invalid_option: tx is in autocommit mode, and this call needs a transaction: "
@@ -82,14 +79,14 @@ def _in_transaction(script: Callable[[], Script[T]]) -> Script[T]:
     return (yield from script())
 
 
-def _in_savepoint(script: Callable[[], Script[T]]) -> Script[T]:
+def _in_savepoint[T](script: Callable[[], Script[T]]) -> Script[T]:
     # sqlite3 begins the caller's transaction only at a write. A savepoint before that would be
     # a transaction of its own, as it is in autocommit mode, and survive the caller's rollback.
     yield WRITE_NOTHING
     return (yield from _BATCH.around(_with_write_lock(script)))
 
 
-def _with_write_lock(script: Callable[[], Script[T]]) -> Script[T]:
+def _with_write_lock[T](script: Callable[[], Script[T]]) -> Script[T]:
     yield WRITE_NOTHING  # after a read, SQLite would not wait for the write lock
     return (yield from script())
 

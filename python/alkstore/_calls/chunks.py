@@ -7,14 +7,12 @@ SQLite it would also keep all other writers waiting until it ends.
 import logging
 import time
 from collections.abc import Callable, Iterator
-from typing import TypeVar
 
 from ..errors import Busy
 from . import Call, Calls, Execute, Operation, Script
 
 log = logging.getLogger("alkstore")
 
-T = TypeVar("T")
 Step = Callable[[int], Call[tuple[int, bool]]]  # takes n, and returns (deleted, done)
 
 BATCH_SIZE = 1000
@@ -25,7 +23,7 @@ _QUERY_CANCELED = "57014"  # the SQLSTATE that a statement_timeout raises
 _LONGEST_RETRY_S = 0.1  # a writer that waits for SQLite's lock tries at least this often
 
 
-def in_chunks(calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]) -> Iterator[T]:
+def in_chunks[T](calls: Calls, batch: Callable[[int], T], size: Callable[[T], int]) -> Iterator[T]:
     """Call `batch(n)` and yield its result, until `size` says that a batch was smaller than n."""
     n = BATCH_SIZE
     while True:

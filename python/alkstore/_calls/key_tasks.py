@@ -1,12 +1,9 @@
 """Names the task that has a key in SQLite's error, which can only be a fixed text."""
 
 from collections.abc import Mapping
-from typing import TypeVar
 
 from ..errors import InvalidOption
 from . import Call, Script, value
-
-T = TypeVar("T")
 
 _CLASH = "another task has this key"
 _OWNER_SQL = {
@@ -18,7 +15,7 @@ _OWNER_SQL = {
 }
 
 
-def with_key_owner(call: Call[T], queue: object, options: Mapping[str, object]) -> Call[T]:
+def with_key_owner[T](call: Call[T], queue: object, options: Mapping[str, object]) -> Call[T]:
     kind = "idempotency_key" if "idempotency_key" in options else "unique_key"
 
     def script() -> Script[T]:

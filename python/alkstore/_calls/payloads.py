@@ -2,12 +2,9 @@
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from itertools import islice
-from typing import TypeVar
 
 from ..errors import InvalidOption, InvalidPayload
 from . import Call, Script
-
-T = TypeVar("T")
 
 DEFAULT_LIMIT = 64 * 2**20  # set_payload_limit cannot go below it
 MESSAGE_LIMIT = 7999  # the largest payload of PostgreSQL's NOTIFY, in bytes
@@ -23,7 +20,7 @@ def byte_size(text: str) -> int:
     return len(text) if text.isascii() else len(text.encode())
 
 
-def with_payload_checks(call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]:
+def with_payload_checks[T](call: Call[T], text: str, limit: Callable[[], Call[int]]) -> Call[T]:
     """Make a call reject an oversized payload before sending it.
 
     `limit` describes the call that reads the database's limit. It is executed only for a payload
@@ -34,7 +31,7 @@ def with_payload_checks(call: Call[T], text: str, limit: Callable[[], Call[int]]
     return with_checks(call, [text], limit)
 
 
-def with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
+def with_checks[T](call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]) -> Call[T]:
     def script() -> Script[T]:
         if (size := max(map(byte_size, texts))) > DEFAULT_LIMIT:
             _check_size(size, (yield limit()))
@@ -44,7 +41,7 @@ def with_checks(call: Call[T], texts: Sequence[str], limit: Callable[[], Call[in
     return call._replace(script=script)
 
 
-def with_batch_checks(
+def with_batch_checks[T](
     call: Call[T], texts: Sequence[str], limit: Callable[[], Call[int]]
 ) -> Call[T]:
     """Like `with_payload_checks`, for the payloads of a batch."""
@@ -68,7 +65,7 @@ def check_batch_size(total: int) -> None:
         )
 
 
-def bounded(name: str, items: Iterable[T]) -> Iterator[T]:
+def bounded[T](name: str, items: Iterable[T]) -> Iterator[T]:
     """Yield the items of an argument, and raise after MAX_ITEMS unless they are in memory."""
     yield from islice(rest := iter(items), None if isinstance(items, list | tuple) else MAX_ITEMS)
     for _ in rest:

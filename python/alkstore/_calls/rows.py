@@ -93,10 +93,7 @@ if TYPE_CHECKING:
 else:
 
     class lazy_attribute(cached_property):
-        """`cached_property` without Python 3.11's lock, which all instances of a class share.
-
-        That lock costs as much as decoding a small payload.
-        """
+        """`cached_property` that gives the same object to threads that compute it at once."""
 
         def __get__(self, instance: object, owner: type | None = None) -> Any:
             if instance is None:

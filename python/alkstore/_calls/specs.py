@@ -3,12 +3,9 @@
 import re
 from datetime import timedelta
 from fractions import Fraction
-from typing import TypeVar
 
 from ..errors import InvalidSpec
 from . import Call, Script
-
-T = TypeVar("T")
 
 _LONGEST_INTERVAL_S = 2**31 - 1
 _LONGEST_QUOTE = 200  # characters
@@ -65,7 +62,7 @@ def _unit_size(unit: str) -> Fraction:
     return _UNITS[unit.lower()]
 
 
-def with_spec_advice(call: Call[T], spec: str) -> Call[T]:
+def with_spec_advice[T](call: Call[T], spec: str) -> Call[T]:
     """Replace the InvalidSpec that either engine raises for `call` with that of invalid_spec()."""
 
     def script() -> Script[T]:

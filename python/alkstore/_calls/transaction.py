@@ -4,10 +4,8 @@ They also distinguish sync callers from async ones for a type checker. A connect
 any driver is recognized by whether its close() is a coroutine function.
 """
 
-from __future__ import annotations
-
 from collections.abc import Callable, Coroutine, Mapping, Sequence
-from typing import TYPE_CHECKING, Any, Protocol, TypeAlias
+from typing import Any, Protocol, TypeVar
 
 from ..errors import AlkstoreError
 
@@ -80,16 +78,9 @@ class _AsyncConnection(Protocol):
     def close(self) -> Coroutine[Any, Any, None]: ...
 
 
-SyncTx: TypeAlias = Transaction | _Connection
+type SyncTx = Transaction | _Connection
 """The type of a sync store's `tx` argument: a `Transaction`, or a connection or session."""
-AsyncTx: TypeAlias = AsyncTransaction | _AsyncConnection
+type AsyncTx = AsyncTransaction | _AsyncConnection
 
-if TYPE_CHECKING:
-    from typing import TypeVar
-
-    # The default makes a plain `Queue` mean `Queue[SyncTx]`.
-    Tx = TypeVar("Tx", default=SyncTx)
-else:
-    from typing import TypeVar
-
-    Tx = TypeVar("Tx")
+# The default makes a plain `Queue` mean `Queue[SyncTx]`.
+Tx = TypeVar("Tx", default=SyncTx)

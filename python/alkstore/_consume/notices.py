@@ -1,17 +1,15 @@
 """Keeps the notices of dead jobs from handlers that would mistake them for their queue's jobs."""
 
 from collections.abc import Callable, Mapping
-from typing import Any, TypeVar, cast
+from typing import Any, cast
 
 from .._calls.arguments import may_have_tenants, notice_queue_name
-
-H = TypeVar("H")
 
 # Each of these recognizes the queues of a task API whose handler users may wrap in their own.
 task_queue_tests: list[Callable[[str], bool]] = []
 
 
-def takes_notices(handler: H) -> H:
+def takes_notices[H](handler: H) -> H:
     """Mark a handler, or a class of lookups, as one that passes notices to the on_dead hook."""
     cast(Any, handler)._takes_notices = True
     return handler

@@ -5,7 +5,7 @@ import logging
 import os
 import time
 from collections.abc import Generator
-from typing import Any, TypeVar
+from typing import Any
 
 from .._calls import Call
 from .._calls.arguments import sized_name, stream_channel
@@ -29,7 +29,6 @@ _COMMIT_ADVICE = (
     "if the consume() loop has left a transaction open, commit it before the next iteration"
 )
 
-T = TypeVar("T")
 
 log = logging.getLogger("alkstore")
 
@@ -318,7 +317,7 @@ class StreamConsumer:
         names = {"stream": self.stream, "consumer": self.consumer}
         return self._calls.boolean(name, **names, **offsets)
 
-    def _execute(self, call: Call[T]) -> T:
+    def _execute[T](self, call: Call[T]) -> T:
         self._check_process()
         return self._session.execute(call)
 

@@ -7,12 +7,10 @@ from contextlib import AbstractContextManager, asynccontextmanager, suppress
 from functools import partial
 from queue import SimpleQueue
 from threading import Lock, Thread, get_ident
-from typing import Any, TypeVar
+from typing import Any
 
 from ..errors import AlkstoreError, Busy, StoreClosed
 from ..stop import UntilStopped
-
-T = TypeVar("T")
 
 _NO_THREAD = (
     "can't start new thread, so the call did not run: use fewer threads, or raise the system's "
@@ -20,7 +18,7 @@ _NO_THREAD = (
 )
 
 
-async def run_until_stopped(until_stopped: UntilStopped[T]) -> T:
+async def run_until_stopped[T](until_stopped: UntilStopped[T]) -> T:
     """Run a long operation in its own thread.
 
     Cancelling the task starts a graceful shutdown, and waits for it to finish.
@@ -35,7 +33,7 @@ async def run_until_stopped(until_stopped: UntilStopped[T]) -> T:
             raise
 
 
-async def run_in_thread(
+async def run_in_thread[T](
     thread: Executor,
     function: Callable[..., T],
     *args: object,
@@ -92,7 +90,7 @@ def catching(errors: list[BaseException], function: Callable[[], Any]) -> Any:
         errors.append(error)
 
 
-def _complete(future: Future[T], call: Callable[[], T]) -> None:
+def _complete[T](future: Future[T], call: Callable[[], T]) -> None:
     """Run a call unless its future was cancelled, and store the outcome there."""
     if future.set_running_or_notify_cancel():
         try:
@@ -110,7 +108,7 @@ class ThreadPool(ThreadPoolExecutor):
 
     _has_thread = False
 
-    def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         submitting = Lock()
         replacement: Future[T] | None = None  # for the future that a failed submit() withholds
 
@@ -151,7 +149,7 @@ class DedicatedThread(Executor):
         while work := self._work.get():
             work()
 
-    def submit(self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, function: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         future: Future[T] = Future()
         self._work.put(partial(_complete, future, partial(function, *args, **kwargs)))
         return future
@@ -161,7 +159,9 @@ class DedicatedThread(Executor):
 
 
 @asynccontextmanager
-async def enter_in_thread(thread: Executor, context: AbstractContextManager[T]) -> AsyncIterator[T]:
+async def enter_in_thread[T](
+    thread: Executor, context: AbstractContextManager[T]
+) -> AsyncIterator[T]:
     """Adapt a blocking context manager for `async with`, entering and exiting it in `thread`."""
 
     def exit_cancelled() -> None:

@@ -83,8 +83,6 @@ def _has_psycopg() -> bool:
 
 
 def _policy() -> object:
-    if sys.version_info < (3, 14):
-        return asyncio.get_event_loop_policy()
     # The public function warns, and catch_warnings() is not thread-safe. 3.16 has no policies.
     return getattr(asyncio.events, "_get_event_loop_policy", lambda: None)()
 

@@ -21,13 +21,10 @@ from collections import Counter, deque
 from collections.abc import Iterator
 from contextlib import AbstractContextManager, contextmanager
 from math import inf
-from typing import TypeVar
 
 from ..errors import StoreClosed
 from ..stop import Wakeup
 from .retries import Backoff, LogThrottle
-
-S = TypeVar("S", bound="Subscription")
 
 # A failure after this long is a new outage, so the backoff starts again from its shortest delay.
 _STABLE_AFTER_S = 10
@@ -187,7 +184,7 @@ class Notifier(ABC):
         return self.subscribed(Listener(self, channel, wakeup))
 
     @contextmanager
-    def subscribed(self, subscription: S) -> Iterator[S]:
+    def subscribed[S: Subscription](self, subscription: S) -> Iterator[S]:
         with self._lock:
             if self._thread is None:
                 thread = threading.Thread(target=self._run, name="notifier", daemon=True)

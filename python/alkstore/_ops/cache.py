@@ -3,15 +3,12 @@
 from collections.abc import Callable
 from threading import Lock
 from time import monotonic
-from typing import Generic, TypeVar
-
-T = TypeVar("T")
 
 # A result stays valid for this many times the duration of the call that produced it.
 _TTL_FACTOR = 20
 
 
-class QueryCache(Generic[T]):
+class QueryCache[T]:
     """Caches a result for 20 times as long as the call took.
 
     The query therefore runs about 5% of the time at most, however many requests there are. An

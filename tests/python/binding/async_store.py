@@ -4,13 +4,12 @@ import asyncio
 import threading
 from collections.abc import Coroutine, Iterator
 from contextlib import AbstractAsyncContextManager, contextmanager
-from typing import Any, TypeVar
+from typing import Any
 
 import alkstore
 from alkstore._calls.methods import execute_async
 from alkstore.store import StoreCalls
 
-T = TypeVar("T")
 END = object()
 
 
@@ -31,7 +30,7 @@ class AsyncStoreAdapter(StoreCalls):
         self._awaited = self._wait_for(self._opened.__aenter__())
         self._calls = self._awaited._calls
 
-    def _wait_for(self, awaited: Coroutine[Any, Any, T]) -> T:
+    def _wait_for[T](self, awaited: Coroutine[Any, Any, T]) -> T:
         return asyncio.run_coroutine_threadsafe(awaited, self._loop).result()
 
     @property
@@ -51,7 +50,7 @@ class AsyncStoreAdapter(StoreCalls):
             yield found
 
     @contextmanager
-    def _entered(self, context: AbstractAsyncContextManager[T]) -> Iterator[T]:
+    def _entered[T](self, context: AbstractAsyncContextManager[T]) -> Iterator[T]:
         value = self._wait_for(context.__aenter__())
         try:
             yield value

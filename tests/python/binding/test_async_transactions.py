@@ -6,7 +6,7 @@ from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, asynccontextmanager, closing
 from functools import partial
 from pathlib import Path
-from typing import Any, TypeAlias
+from typing import Any
 
 import aiosqlite
 import asyncpg
@@ -18,7 +18,7 @@ from sqlalchemy.pool import NullPool
 
 import alkstore
 
-Connect: TypeAlias = Callable[[str], AbstractAsyncContextManager[Any]]
+type Connect = Callable[[str], AbstractAsyncContextManager[Any]]
 
 
 @asynccontextmanager

@@ -96,7 +96,7 @@ def test_any_duration_is_read_correctly_or_refused():
             str(rng.choice([rng.randrange(1000), rng.randrange(1000) / 8])) for _ in "123456"
         )
         units = [unit for unit in MILLISECONDS if rng.random() < 0.3] or [""]
-        valid = rng.choice(["", " "]).join(map(str.__add__, numbers, units))
+        valid = rng.choice(["", " "]).join(map(str.__add__, numbers, units, strict=False))
         assert duration(valid) == seconds_by_hand(valid), valid
         text = mutated(rng, valid)
         if (seconds := read(duration, text)) is None:

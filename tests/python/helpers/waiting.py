@@ -2,12 +2,9 @@
 
 import time
 from collections.abc import Callable
-from typing import TypeVar
-
-T = TypeVar("T")
 
 
-def until(condition: Callable[[], T], timeout_s: float = 60) -> T:
+def until[T](condition: Callable[[], T], timeout_s: float = 60) -> T:
     """Wait until `condition` returns a true value, and return that value."""
     deadline = time.monotonic() + timeout_s
     while not (result := condition()):

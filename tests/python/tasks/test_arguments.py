@@ -11,7 +11,7 @@ from collections.abc import Iterable, Sequence
 from datetime import UTC, date, datetime, time, timedelta
 from decimal import Decimal
 from pathlib import Path
-from typing import Annotated, Any, Literal, NamedTuple
+from typing import Annotated, Any, Literal, NamedTuple, TypedDict
 from uuid import UUID, uuid4
 from zoneinfo import ZoneInfo
 
@@ -25,7 +25,6 @@ from pydantic import (
     SecretStr,
     computed_field,
 )
-from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload, RawJson
 from alkstore.tasks import App

@@ -4,13 +4,13 @@ import dataclasses
 import json
 from datetime import datetime
 from functools import reduce
+from typing import TypedDict
 from zoneinfo import ZoneInfo
 
 import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 from pydantic import BaseModel, Field, RootModel, TypeAdapter, create_model
-from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload
 from alkstore.tasks.arguments import Parameters

@@ -4,6 +4,7 @@ import dataclasses
 from collections import OrderedDict
 from contextlib import closing
 from datetime import date
+from typing import TypedDict
 from uuid import UUID, uuid4
 
 import pydantic
@@ -18,7 +19,6 @@ from pydantic import (
     model_validator,
     with_config,
 )
-from typing_extensions import TypedDict
 
 from alkstore import InvalidPayload
 from alkstore.tasks import App

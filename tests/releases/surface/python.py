@@ -15,6 +15,7 @@ import dis
 import inspect
 import pkgutil
 import re
+from annotationlib import Format, get_annotations
 from collections.abc import Iterable, Iterator
 from importlib import import_module
 from pathlib import Path
@@ -91,14 +92,15 @@ def _describe(value: object) -> Iterator[tuple[str, list[Signature]]]:
 
 def _members(cls: type) -> Iterator[str]:
     yield from vars(cls)
-    yield from inspect.get_annotations(cls)
+    yield from get_annotations(cls, format=Format.STRING)
     if inspect.isfunction(init := vars(cls).get("__init__")):
         yield from (op.argval for op in dis.get_instructions(init) if op.opname == "STORE_ATTR")
 
 
 def _signature(function: object) -> Signature:
     signature = []
-    for position, each in enumerate(inspect.signature(function).parameters.values()):
+    parameters = inspect.signature(function, annotation_format=Format.STRING).parameters
+    for position, each in enumerate(parameters.values()):
         if options := re.fullmatch(r"Unpack\[(\w+)\]", str(each.annotation)):
             typed_dict = inspect.unwrap(function).__globals__[options[1]]
             signature += (Parameter(name, None) for name in typed_dict.__annotations__)

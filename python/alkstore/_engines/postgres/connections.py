@@ -6,7 +6,7 @@ from contextlib import contextmanager, suppress
 from itertools import count
 from math import inf
 from time import monotonic
-from typing import Any, Self, TypeVar
+from typing import Any, Self
 
 import psycopg
 from psycopg import errors, pq
@@ -48,7 +48,6 @@ _DEFAULTS = {
     "fallback_application_name": "alkstore",
 }
 
-T = TypeVar("T")
 # Called ten times a second while a new connection seems to be queued, with the seconds since it has
 # seemed so. Returns True to give up.
 WhileQueued = Callable[[float], bool]
@@ -87,7 +86,7 @@ class Connection(psycopg.Connection[TupleRow]):
     # psycopg runs every operation through this undocumented method. No documented hook sees the
     # statements of a cursor that the application constructs, or limits the wait for a response.
     # tcp_user_timeout does not cover a proxy that stops relaying.
-    def wait(self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
+    def wait[T](self, gen: Generator[Any, Any, T], *args: Any, **options: Any) -> T:
         if self.in_block:
             self.check_transaction()  # otherwise the statement would run in autocommit
         if self.response_timeout_s is not None or self.while_waiting:
@@ -132,7 +131,7 @@ def transaction_guard(connection: Connection) -> Iterator[None]:
             connection.close()  # psycopg may still count savepoints that have ended
 
 
-def _with_timeout(
+def _with_timeout[T](
     gen: Generator[Any, Any, T], seconds: float, while_waiting: Callable[[], None] | None
 ) -> Generator[Any, Any, T]:
     """Wrap one of psycopg's wait generators, and raise OperationalError after `seconds`.

@@ -10,7 +10,7 @@ import time
 from collections.abc import Callable, Iterator
 from contextlib import AbstractContextManager, ExitStack, contextmanager
 from math import inf
-from typing import Protocol, TypeVar
+from typing import Protocol
 
 from ..._calls import Call
 from ..._calls.arguments import split_tenant
@@ -21,14 +21,12 @@ from ..retries import LogThrottle
 from ..target.sqlite import MEMORY
 from .wal_watch import MAX_INTERVAL_S, MIN_INTERVAL_S, WalWatch, watching
 
-T = TypeVar("T")
-
 
 class PolledSession(Protocol):
     """The part of `SqliteSession` that the notifier uses."""
 
     def data_version(self) -> tuple[int, int]: ...
-    def execute(self, call: Call[T]) -> T: ...
+    def execute[T](self, call: Call[T]) -> T: ...
     def __enter__(self) -> object: ...
     def __exit__(self, error: type[BaseException] | None, /, *_: object) -> None: ...
 

@@ -10,7 +10,7 @@ from dataclasses import replace
 from functools import partial
 from itertools import accumulate, chain, groupby, islice, pairwise
 from operator import itemgetter
-from typing import NamedTuple, TypeAlias, TypeVar
+from typing import NamedTuple
 
 from ..._calls import Calls, chunks
 from ..._calls.arguments import queue_argument, short_repr
@@ -26,8 +26,7 @@ from .dead_jobs import in_range, retrying, scan
 from .job_filter import JobFilter, error_criteria
 from .job_search import find_pages
 
-T = TypeVar("T")
-Job: TypeAlias = tuple[str, int]  # the stored name of the queue, and the job ID
+type Job = tuple[str, int]  # the stored name of the queue, and the job ID
 
 
 class Timing(NamedTuple):
@@ -231,7 +230,7 @@ def cancel_batch(store: Store, queue: str, job_id: int) -> Iterator[int]:
     return chunks.in_steps(calls, execute, lambda n: calls.cancel_batch(queue, job_id, n))
 
 
-def _parents_last(views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) -> Iterator[T]:
+def _parents_last[T](views: Views, jobs: Iterable[T], id_of: Callable[[T], int]) -> Iterator[T]:
     """Move the parents to the end, because a revived parent waits only for live children.
 
     The newest parent comes first, as a nested parent has a higher ID than its own parent.
@@ -252,7 +251,7 @@ def _parents(views: Views, job_ids: Iterable[int]) -> set[int]:
     return {job_id for part in parts for job_id in parents_among(views, part)}
 
 
-def _singly(
+def _singly[T](
     store: Store, items: Iterable[T], change: Callable[[list[T], Transaction], list[int]]
 ) -> Iterator[int]:
     """Like `_in_batches`, with a transaction for each item."""
@@ -297,12 +296,12 @@ def _select(
     return sorted(retrying(views.rows)(sql, [*given.values()]))
 
 
-def chunks_of(items: Iterable[T], size: int) -> Iterator[list[T]]:
+def chunks_of[T](items: Iterable[T], size: int) -> Iterator[list[T]]:
     remaining = iter(items)
     return iter(lambda: [*islice(remaining, size)], [])
 
 
-def _in_batches(
+def _in_batches[T](
     store: Store, items: Iterable[T], change: Callable[[list[T], Transaction], list[int]]
 ) -> Iterator[int]:
     """Call `change` for each batch in a transaction, and yield how many IDs it returned."""
@@ -395,7 +394,7 @@ def queue_or_outbox(store: Store, queue: str) -> Queue | Outbox:
     return store.outbox(name) if kind == "outbox" else store.queue(name)
 
 
-def change_in_batches(
+def change_in_batches[T](
     calls: Calls, items: Iterable[T], change: Callable[[list[T]], Sized]
 ) -> Iterator[int]:
     """Call `change` for each batch of `items`, and yield how many results it returned."""

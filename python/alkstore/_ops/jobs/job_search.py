@@ -12,7 +12,7 @@ import time
 from base64 import urlsafe_b64decode, urlsafe_b64encode
 from collections.abc import Callable, Iterator
 from functools import partial
-from typing import NamedTuple, TypeAlias
+from typing import NamedTuple
 
 from ..._calls.arguments import at_least, short_repr
 from ...errors import InvalidOption
@@ -32,7 +32,7 @@ _RETRIES = 3  # for a step that times out although it cannot be made smaller
 
 _CHECKSUM_BYTES = 6
 
-Matches: TypeAlias = list[tuple[Position, Row]]
+type Matches = list[tuple[Position, Row]]
 
 
 class JobPage(NamedTuple):

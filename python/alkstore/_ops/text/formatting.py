@@ -81,7 +81,9 @@ def table(columns: Sequence[Column], rows: Sequence[Sequence[str]], width: int) 
     for remaining, i in zip(range(len(truncatable), 0, -1), truncatable, strict=True):
         widths[i] = min(widths[i], max(available // remaining, _MIN_COLUMN_WIDTH))
         available -= widths[i]
-    return "\n".join(_GAP.join(map(_fit_cell, line, widths, columns)).rstrip() for line in cells)
+    return "\n".join(
+        _GAP.join(map(_fit_cell, line, widths, columns, strict=False)).rstrip() for line in cells
+    )
 
 
 def truncate(text: str, width: int) -> str:

@@ -12,7 +12,7 @@ from dataclasses import is_dataclass
 from datetime import datetime, time
 from functools import lru_cache
 from itertools import permutations
-from typing import Any, TypeAlias
+from typing import Any
 from zlib import crc32
 
 from pydantic import AliasChoices, BaseModel, RootModel
@@ -21,7 +21,7 @@ from pydantic_core import to_json
 from ...errors import InvalidPayload
 from .values import DEFAULTS, KEY, NOT, SEQUENCES, UNSET, ZONE, Hints, find_zone, parts_of, step_of
 
-Place: TypeAlias = tuple[Any, ...]  # the keys and positions that lead to a part of the input
+type Place = tuple[Any, ...]  # the keys and positions that lead to a part of the input
 
 _MAX_TRIED_KEYS = 64  # each try validates the whole object again
 

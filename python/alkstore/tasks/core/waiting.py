@@ -80,12 +80,8 @@ async def await_job(
     waiter = _Waiter(queue, job_id, timeout_s, wake)
     with closing(_sleeps(store, waiter)) as sleeps:
         for sleep_s in sleeps:
-            # Before Python 3.11.3, asyncio.timeout() raises CancelledError in a task's clean-up.
-            timer = loop.call_later(sleep_s, finished.set)
-            try:
-                await finished.wait()
-            finally:
-                timer.cancel()
+            with suppress(TimeoutError):
+                await asyncio.wait_for(finished.wait(), sleep_s)
             finished.clear()
     return _warn_if_unknown(queue, waiter.outcome())
 

@@ -9,11 +9,9 @@ from concurrent.futures import Executor, Future, ThreadPoolExecutor
 from contextvars import ContextVar, copy_context
 from functools import cache, partial
 from queue import SimpleQueue
-from typing import Any, TypeVar
+from typing import Any
 
 from ..._consume.claimed_job import ClaimedJob
-
-T = TypeVar("T")
 
 _ASYNCIO_THREADS = min(32, (os.cpu_count() or 1) + 4)
 
@@ -21,7 +19,7 @@ _ASYNCIO_THREADS = min(32, (os.cpu_count() or 1) + 4)
 owner: ContextVar[tuple[ClaimedJob, CallThreads]] = ContextVar("alkstore.owner")
 
 
-async def in_thread(function: Callable[[], T]) -> T:
+async def in_thread[T](function: Callable[[], T]) -> T:
     """Call `function` with the current context, in a thread that does not wait for other calls."""
     _, threads = owner.get((None, None))
     if threads is None or threads.pid != os.getpid():
@@ -37,7 +35,7 @@ in_main_thread: ContextVar[Callable[[Callable[[], Any]], Awaitable[Any]]] = Cont
 )
 
 
-async def in_task_thread(function: Callable[[], T]) -> T:
+async def in_task_thread[T](function: Callable[[], T]) -> T:
     """Like `in_thread`, for the body of a sync task, which a child process can then interrupt."""
     result: T = await in_main_thread.get(in_thread)(function)
     return result
@@ -84,10 +82,10 @@ class CallThreads(ThreadPoolExecutor):  # asyncio accepts no other class as a de
         self._is_closed = False
         self._next: SimpleQueue[_Call | None] = SimpleQueue()  # None ends an idle thread
 
-    def submit(self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
+    def submit[T](self, fn: Callable[..., T], /, *args: Any, **kwargs: Any) -> Future[T]:
         return self.add(partial(fn, *args, **kwargs), may_wait=True)
 
-    def add(self, function: Callable[[], T], may_wait: bool) -> Future[T]:
+    def add[T](self, function: Callable[[], T], may_wait: bool) -> Future[T]:
         call = _Call(function, self._on_hung)
         with self._lock:
             if may_wait and call.claimed in self._running_by_job and not self._has_room():

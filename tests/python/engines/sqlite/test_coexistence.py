@@ -1,7 +1,6 @@
 """Sharing an SQLite database and its connections with the application."""
 
 import sqlite3
-import sys
 import threading
 from collections.abc import Iterator
 from concurrent.futures import ThreadPoolExecutor
@@ -155,8 +154,7 @@ def test_the_application_may_still_change_its_schema(application: sqlite3.Connec
 
 LEVELS = (None, "", "DEFERRED", "IMMEDIATE", "EXCLUSIVE")
 MODES: list[dict[str, Any]] = [{"isolation_level": level} for level in LEVELS]
-if sys.version_info >= (3, 12):
-    MODES += [{"autocommit": True}, {"autocommit": False}]
+MODES += [{"autocommit": True}, {"autocommit": False}]
 
 
 @pytest.mark.slow

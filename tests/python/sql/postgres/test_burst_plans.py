@@ -105,7 +105,9 @@ def scans(session: Session) -> dict[str, set[str]]:
                 )
                 after = dict(session.run(READS))
                 read = {
-                    name for name in after if max(map(sub, after[name], before[name])) >= COPIES
+                    name
+                    for name in after
+                    if max(map(sub, after[name], before[name], strict=False)) >= COPIES
                 }
                 function = call.partition("(")[0]
                 if unexpected := read - EXPECTED_SCANS.get(function, set()):

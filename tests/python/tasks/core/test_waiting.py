@@ -235,5 +235,4 @@ def test_a_wait_in_the_cleanup_of_a_cancelled_task_times_out(store, queue, monke
                 await await_job(store, "q", queue.enqueue(1), 0.1)
 
     monkeypatch.setattr(waiting, "_HUNG_S", 0.02)  # the wait wakes up several times
-    monkeypatch.delattr(asyncio, "timeout")  # it fails here only before Python 3.11.3
     asyncio.run(main())

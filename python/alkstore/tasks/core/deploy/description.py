@@ -1,7 +1,7 @@
 """What an `App` or a Django project tells the runner about itself."""
 
 from collections.abc import Callable, Mapping, Sequence
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ....job import JobHandle
 from ....results import Limit
@@ -12,7 +12,7 @@ from ..enqueue.producer import Producer
 from ..schedules.schedule_rows import PeriodicTask
 from .settings import QueueSettings
 
-FindRoute: TypeAlias = Callable[[JobHandle[Any]], Route]
+type FindRoute = Callable[[JobHandle[Any]], Route]
 
 
 class Application(NamedTuple):

@@ -4,7 +4,7 @@ import logging
 import shlex
 from collections.abc import Collection, Iterable
 from dataclasses import dataclass, field
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ...._calls.arguments import split_tenant
 from ...._calls.deploy import all_limits
@@ -17,7 +17,7 @@ from ..execution.dead_jobs import DeadHook, default_notice_queue
 
 log = logging.getLogger("alkstore")
 
-Declared: TypeAlias = dict[tuple[str, str], Any]  # values by call and queue
+type Declared = dict[tuple[str, str], Any]  # values by call and queue
 
 LIMIT_VIEWS = {"set_limit": "limits", "set_shared_limit": "shared_limits"}  # by call
 _SUBJECTS = {

@@ -1,7 +1,7 @@
 """Validates the calls of a bulk enqueue, and combines their options with the task's."""
 
 from collections.abc import Iterable, Sequence
-from typing import Any, TypeVar
+from typing import Any
 
 from ...._calls.arguments import Encoded, payload_text
 from ...._calls.bulk import check_calls
@@ -11,10 +11,10 @@ from ..declarations import DEBOUNCE_OPTIONS
 from .duplicates import DEDUPLICATING
 from .producer import PreparedCall, Producer, shared_tx
 
-T = TypeVar("T", bound=Producer)
 
-
-def bulk_jobs(sender: T, calls: Iterable[PreparedCall]) -> tuple[T, list[dict[str, Any]], list[T]]:
+def bulk_jobs[T: Producer](
+    sender: T, calls: Iterable[PreparedCall]
+) -> tuple[T, list[dict[str, Any]], list[T]]:
     """Return the task that enqueues the calls, the payloads, and their tasks if those differ.
 
     If those tasks' jobs `can_be_duplicates`, enqueue them as a `Tree`.

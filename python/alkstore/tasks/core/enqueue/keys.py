@@ -9,7 +9,7 @@ from inspect import Signature
 from numbers import Number
 from pathlib import PurePath
 from string import Formatter
-from typing import Any, TypeAlias
+from typing import Any
 from uuid import UUID
 
 from ...._calls.arguments import name_text
@@ -17,7 +17,7 @@ from ....errors import InvalidOption, InvalidPayload
 
 KEY_OPTIONS = ("unique_key", "serial_key", "idempotency_key")
 
-Keys: TypeAlias = tuple[tuple[str, str], ...]  # the options and keys of one call
+type Keys = tuple[tuple[str, str], ...]  # the options and keys of one call
 
 # The text of another value may be the same for different values, or differ between processes.
 _KeyPart = str | Number | UUID | date | time | PurePath | None

@@ -13,7 +13,7 @@ from contextlib import (
 )
 from dataclasses import dataclass, field
 from functools import partial
-from typing import Any, TypeAlias, cast
+from typing import Any, cast
 
 from ...._engines.event_loops import new_event_loop
 from ....handlers import Fail, Retry, Snooze
@@ -42,7 +42,7 @@ class TaskContext:
     """The job's tenant. It is None without one, and for a batch whose tenants differ."""
 
 
-Middleware: TypeAlias = Callable[
+type Middleware = Callable[
     [TaskContext], AbstractContextManager[object] | AbstractAsyncContextManager[object]
 ]
 

@@ -6,7 +6,7 @@ import re
 from collections.abc import Mapping
 from contextlib import suppress
 from dataclasses import replace
-from typing import Any, Protocol, TypeVar
+from typing import Any, Protocol
 
 from ...._calls import Call, Calls, Result, Script
 from ...._calls.arguments import error_text, is_storable
@@ -16,8 +16,6 @@ from ...._calls.status import ChildResult, Status, child_payloads
 from ....errors import InvalidPayload
 from ....job import JobHandle
 from .attempts import log, name_in
-
-Kept = TypeVar("Kept", Status[Any], ChildResult)
 
 MAX_RESULT_BYTES = 1_048_576  # as in SQL, whose refusal would abort the task's own transaction
 
@@ -39,7 +37,7 @@ class ResultCodec(Protocol):
     def restore(self, encoded: Any) -> Any: ...
 
 
-def restored(kept: Kept, codec: ResultCodec | None) -> Kept:
+def restored[Kept: (Status[Any], ChildResult)](kept: Kept, codec: ResultCodec | None) -> Kept:
     """Restore the result. If it does not match the annotation, `result_error` says so."""
     if codec is None or kept.result is None:
         return kept

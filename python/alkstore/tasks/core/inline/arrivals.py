@@ -4,10 +4,9 @@ from collections.abc import Iterable, Iterator
 from contextlib import contextmanager
 from contextvars import ContextVar
 from threading import Lock
-from typing import TypeAlias
 from weakref import WeakValueDictionary
 
-Job: TypeAlias = tuple[str, int]  # its queue and ID
+type Job = tuple[str, int]  # its queue and ID
 
 
 class Ticket:

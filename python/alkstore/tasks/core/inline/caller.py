@@ -8,12 +8,10 @@ from contextlib import suppress
 from functools import partial
 from queue import SimpleQueue
 from threading import Lock, Thread, get_ident
-from typing import Any, TypeVar
+from typing import Any
 
 from ...._engines.event_loops import new_event_loop
 from ....stop import running_loop
-
-T = TypeVar("T")
 
 # By process ID and level. They are kept, because async clients stay bound to their first loop.
 _loops: dict[tuple[int, int], asyncio.AbstractEventLoop] = {}
@@ -75,7 +73,7 @@ class Caller:
         with suppress(RuntimeError):  # the loop is closed
             self._interrupt()
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         """Call a function in the caller's thread if that is waiting, as sqlite3 requires."""
         return self._mailbox.call(function)
 
@@ -106,7 +104,7 @@ class _Mailbox:
                 if request := requests.get():
                     request[1].cancel()
 
-    def call(self, function: Callable[[], T]) -> T:
+    def call[T](self, function: Callable[[], T]) -> T:
         reply: Future[T] = Future()
         with self._lock:
             if requests := self._requests:

@@ -6,14 +6,14 @@ A rollback to a savepoint needs no handling here: inline mode skips the jobs tha
 from collections.abc import Callable, Iterator
 from contextlib import AsyncExitStack, ExitStack, contextmanager
 from functools import partial
-from typing import Any, Protocol, TypeAlias
+from typing import Any, Protocol
 from weakref import WeakKeyDictionary
 
 from ...._calls.transaction import AsyncTransaction, Transaction
 from ....errors import InvalidOption
 
 # By ID, because SQLite reuses the ID of a job that was rolled back. The values are the runner's.
-Held: TypeAlias = dict[int, Any]
+type Held = dict[int, Any]
 
 
 class Runner(Protocol):

@@ -5,14 +5,14 @@ from collections import defaultdict
 from collections.abc import Callable, Iterator
 from functools import partial
 from heapq import heappop, heappush
-from typing import Any, TypeAlias
+from typing import Any
 
 from ....job import JobHandle, JobRecord
 from ....store import Store
 from .direct import claim_ignoring_limits
 
 # The jobs that have yet to run: by queue and ID, the length of the chain of tasks that led to each.
-Pending: TypeAlias = dict[str, dict[int, int]]
+type Pending = dict[str, dict[int, int]]
 
 _WORKER_ID = "inline"
 _LEASE_S = 86_400  # there are no heartbeats

@@ -7,7 +7,7 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from datetime import UTC, date, datetime, time, timedelta, tzinfo
 from itertools import count, takewhile
-from typing import Any, Literal, TypeAlias
+from typing import Any, Literal
 from zoneinfo import ZoneInfo, ZoneInfoNotFoundError
 
 from ...._calls.arguments import short_repr
@@ -22,7 +22,7 @@ from .cron_syntax import (
     zone_prefix_advice,
 )
 
-CatchUp: TypeAlias = Literal["all", "latest"]
+type CatchUp = Literal["all", "latest"]
 
 SECOND = timedelta(seconds=1)
 _DAY = timedelta(days=1)
@@ -194,8 +194,8 @@ def _end_of_gap(before: datetime, after: datetime, zone: ZoneInfo) -> datetime:
     return moment
 
 
-Calendar: TypeAlias = Daily | Cron
-Schedule: TypeAlias = str | Calendar
+type Calendar = Daily | Cron
+type Schedule = str | Calendar
 
 
 def runs_after(calendar: Calendar, moment: datetime) -> Iterator[datetime]:

@@ -10,7 +10,7 @@ from contextlib import suppress
 from dataclasses import dataclass, field
 from datetime import datetime
 from functools import lru_cache, partial
-from typing import Any, NamedTuple, TypeAlias
+from typing import Any, NamedTuple
 
 from ...._calls import Call, Calls, Rows
 from ...._calls.arguments import split_tenant, whole_seconds
@@ -166,7 +166,7 @@ class StoredSchedule(NamedTuple):
     paused: bool
 
 
-Snapshot: TypeAlias = tuple[datetime, dict[str, StoredSchedule]]
+type Snapshot = tuple[datetime, dict[str, StoredSchedule]]
 
 
 def stored_schedules(store: Store, *, tx: object = None, **filters: Any) -> Snapshot:
