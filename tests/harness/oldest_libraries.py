@@ -19,7 +19,7 @@ from packaging.requirements import Requirement
 ROOT = Path(__file__).parents[2]
 PROJECT = tomllib.loads((ROOT / "pyproject.toml").read_text(encoding="utf-8"))["project"]
 # Not a dependency, but alkstore joins its transactions and uses some of its private names.
-SQLALCHEMY = "sqlalchemy==2.0.0"
+SQLALCHEMY = "sqlalchemy==2.0.59"
 
 # Prints the version of the distribution that is installed beside the imported package.
 _PRINT_VERSION = """
@@ -61,8 +61,7 @@ def create(folder: Path) -> None:
     pins, python = [*lower_bounds(PROJECT), SQLALCHEMY], folder / "bin/python"
     venv.create(folder, clear=True, symlinks=True)
     pip = [sys.executable, "-m", "pip", "--python", python, "install", "--quiet", "--no-compile"]
-    # The test client of older Starlette releases uses httpx instead of httpx2.
-    subprocess.run([*pip, "--editable", ROOT, *pins, "httpx"], check=True)
+    subprocess.run([*pip, "--editable", ROOT, *pins], check=True)
     [packages] = folder.glob("lib/*/site-packages")
     (packages / "test_tools.pth").write_text(sysconfig.get_path("purelib") + "\n")
     for pin in pins:

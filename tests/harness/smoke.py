@@ -2,9 +2,9 @@
 
     python -m tests.harness.smoke build/dist/packages
 
-The argument is a directory that contains one wheel. `make dist` and `make test-smoke` run this
-test, and so does the GitHub workflow on macOS, on Windows and with uv's Python. It may therefore
-use only the portable standard library.
+The argument is a directory that contains one wheel. `make dist` runs this test, and so does the
+GitHub workflow on macOS, on Windows and with uv's Python. It may therefore use only the portable
+standard library.
 """
 
 import os

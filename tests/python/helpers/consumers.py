@@ -149,7 +149,7 @@ class ConsumerSpy:
                 self._lock = threading.RLock()
 
             def notify(self) -> None:
-                # From Python 3.13, SimpleQueue hands an item straight to the waiting thread, so an
+                # SimpleQueue hands an item straight to the waiting thread, so an
                 # empty queue does not show that the thread will stay asleep.
                 with self._lock:
                     waiting_wakeups.discard(self)

@@ -90,7 +90,7 @@ def assert_restored(text, annotation, expected):
     assert dump(restored, exclude_unset=True) == dump(expected, exclude_unset=True)
 
 
-# On Python 3.15, Hypothesis miscounts the references to its own random generator.
+# Hypothesis miscounts the references to its own random generator.
 @pytest.mark.filterwarnings("ignore:It looks like `register_random` was passed an object")
 @settings(max_examples=60, deadline=None, derandomize=True, database=None)
 @given(st.lists(st.sampled_from(list(WRAPPERS)), max_size=4))

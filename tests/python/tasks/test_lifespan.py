@@ -151,6 +151,19 @@ def test_a_stop_request_cancels_a_startup_that_hangs(app):
     assert app.store.queue("default").get_job(job_id).attempts == 0
 
 
+def test_a_lifespan_can_name_a_type_that_only_a_type_checker_imports(app):
+    received = []
+
+    @app.lifespan
+    def resources(app: NotImported):  # noqa: F821
+        received.append(app)
+        yield
+
+    app.task(lambda: None, name="use").enqueue()
+    drain(app)
+    assert received == [app]
+
+
 def test_mistakes_in_a_lifespan_are_explained(app):
     async def without_yield(): ...
 

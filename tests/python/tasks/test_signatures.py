@@ -1,7 +1,6 @@
 """Parameters that a decorator supplies, and the annotations of newer Python versions."""
 
 import functools
-import sys
 from sqlite3 import Connection
 from uuid import UUID
 
@@ -128,7 +127,6 @@ def declared(app, source):
     return names["task"]
 
 
-@pytest.mark.skipif(sys.version_info < (3, 12), reason="needs type parameters")
 def test_a_generic_task_with_string_annotations(app):
     task = declared(app, "@app.task\ndef task[T: int](rows: 'list[T]'): ...")
     task.enqueue([1])
@@ -148,7 +146,6 @@ LIMIT = 5
 """
 
 
-@pytest.mark.skipif(sys.version_info < (3, 14), reason="needs deferred annotations")
 def test_unquoted_forward_references(app):
     task = declared(app, DEFERRED)
     task.enqueue([ID], 4)

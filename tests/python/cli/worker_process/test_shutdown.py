@@ -190,7 +190,7 @@ def test_a_process_pool_that_hangs_does_not_delay_the_exit(project):
     project.write(
         "from concurrent.futures import ProcessPoolExecutor\n"
         "from multiprocessing import get_context\n"
-        "fork = get_context('fork')  # the default before Python 3.14\n"
+        "fork = get_context('fork')\n"
         "app.task(name='hang')(lambda: ProcessPoolExecutor(1, fork).submit(block).result())\n"
     )
     project.enqueue("hang")

@@ -245,7 +245,7 @@ def test_a_forked_child_keeps_its_commits_after_the_parent_closes(sqlite_path: P
 FORK_IN_TRANSACTION = """
 import os, sys, threading, warnings, alkstore
 
-warnings.simplefilter("ignore", DeprecationWarning)  # Python 3.12 warns of forks beside threads
+warnings.simplefilter("ignore", DeprecationWarning)  # Python warns of forks beside threads
 store = alkstore.open(sys.argv[1], busy_timeout_s=0.05)
 queue = store.queue("q")
 

@@ -2,6 +2,7 @@
 
 import asyncio
 import inspect
+from annotationlib import Format
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterator, Sequence
 from contextlib import (
     AbstractAsyncContextManager,
@@ -205,7 +206,7 @@ def lifespan_function(lifespan: Any, app: object) -> Callable[[], Any]:
         lifespan = contextmanager(lifespan)
     elif inspect.isasyncgenfunction(lifespan):
         lifespan = asynccontextmanager(lifespan)
-    signature = inspect.signature(lifespan)
+    signature = inspect.signature(lifespan, annotation_format=Format.FORWARDREF)
     try:
         signature.bind()
     except TypeError:

@@ -5,7 +5,6 @@ another job, so a late signal cannot reach one.
 """
 
 import os
-import sys
 import threading
 from collections.abc import Callable
 from mmap import mmap
@@ -80,19 +79,4 @@ class Interruptions:
         error = timeout_error(timeout_s or 0) if reason == "timeout" else JobInterrupted(reason)
         error.__cause__ = interruption  # shows where a handler was that has caught it
         job._state.record_stop(reason, error, is_binding=True)
-        _make_psycopg_cancel_its_query()
         raise interruption
-
-
-def _make_psycopg_cancel_its_query() -> None:
-    """Add `JobInterrupted` to the exceptions for which psycopg cancels a running query.
-
-    Before 3.3.6 they do not include SystemExit, so the query would run on and could commit. This is
-    done at the last moment, because a handler may import psycopg itself.
-    """
-    for name in ("psycopg.connection", "psycopg.connection_async"):
-        module: Any = sys.modules.get(name)
-        caught = getattr(module, "_INTERRUPTED", None)
-        if caught and not issubclass(JobInterrupted, caught):
-            kinds = caught if isinstance(caught, tuple) else (caught,)
-            module._INTERRUPTED = (*kinds, JobInterrupted)
