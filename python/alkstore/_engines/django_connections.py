@@ -92,12 +92,8 @@ def django_transactions() -> list[DjangoTransaction]:
     connections = getattr(sys.modules.get("django.db"), "connections", None)
     if connections is None or not sys.modules["django.conf"].settings.configured:
         return []
-    try:
-        used = connections.all(initialized_only=True)
-    except TypeError:  # before Django 4.1
-        return []
     return [
         DjangoTransaction(each)
-        for each in used
+        for each in connections.all(initialized_only=True)
         if each.in_atomic_block or (each.connection is not None and not each.get_autocommit())
     ]

@@ -1,10 +1,9 @@
-"""Checks the version of django-tasks, whose API differs from Django 6's before 0.12."""
+"""Checks the version of django-tasks, whose API differs from Django's before 0.12."""
 
 import re
 import sys
 from typing import Self
 
-import django
 from django.core.exceptions import ImproperlyConfigured
 
 UPGRADE = 'pip install --upgrade "django-tasks>=0.12"'
@@ -22,14 +21,9 @@ def describe_outdated(version: str) -> str:
 
 
 class RefusesOldDecorator:
-    """A base class that explains why `@task` of django-tasks 0.9 or earlier fails on Django 6."""
+    """A base class that explains why `@task` of django-tasks 0.9 or earlier fails."""
 
     def __new__(cls, **fields: object) -> Self:
-        if "enqueue_on_commit" in fields and django.VERSION >= (6,):
-            refuse_outdated()
+        if "enqueue_on_commit" in fields and (version := outdated_version()):
+            raise ImproperlyConfigured(f"{describe_outdated(version)}: run {UPGRADE}")
         return super().__new__(cls)
-
-
-def refuse_outdated() -> None:
-    if version := outdated_version():
-        raise ImproperlyConfigured(f"{describe_outdated(version)}: run {UPGRADE}") from None

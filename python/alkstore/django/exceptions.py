@@ -1,4 +1,4 @@
-"""The exceptions of the tasks framework. On Django 6, django-tasks has its own classes."""
+"""The exceptions of the tasks framework. The package django-tasks has its own classes."""
 
 import sys
 from functools import cache

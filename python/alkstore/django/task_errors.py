@@ -4,8 +4,9 @@ import builtins
 import re
 from pkgutil import resolve_name
 
+from django.tasks.base import TaskError
+
 from .execution.stored_job import StoredJob
-from .framework import TaskError
 
 _TRACEBACK = re.compile(r"^(  \+ Exception Group )?Traceback \(most recent call last\):$", re.M)
 # Without a stored traceback, a SyntaxError starts with its location.

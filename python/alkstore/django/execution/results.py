@@ -4,6 +4,8 @@ import re
 from types import SimpleNamespace
 from typing import Any
 
+from django.tasks import TaskResult, TaskResultStatus
+
 from ..._calls.arguments import short_repr, split_tenant
 from ..._calls.reserved import ARGS_KEY, KWARGS_KEY, RESERVED_PREFIX
 from ...errors import is_missing_privilege
@@ -13,9 +15,8 @@ from .. import store
 from ..connections import overwrite
 from ..declarations import declared_history, declared_task
 from ..exceptions import framework_error
-from ..framework import TaskResult, TaskResultStatus, is_task
 from ..task_errors import StoredError, errors_of
-from .calls import django_time, enqueued_task, new_result
+from .calls import django_time, enqueued_task, is_task, new_result
 from .history import covers, declares_history, stored_history
 from .stored_job import StoredJob, read_job, read_status
 
